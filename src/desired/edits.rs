@@ -43,8 +43,8 @@ pub(crate) fn edits(
         let found = observed.producers.get(name).map(|found| {
             let mut differences = producers::address_differences(config, wanted, found);
             differences.extend(producers::attribute_differences(config, wanted, found, Default::default()));
-            // maestro's own choice waits for the next outage of the producer, which may be months away.
-            if !(wanted.producer.has_shortened_reconnect && found.state == ProducerState::Connected) {
+            // maestro's own choice waits for the next outage or start of the producer, which may be months away.
+            if !wanted.producer.has_shortened_reconnect || found.state == ProducerState::Disconnected {
                 differences.extend(producers::reconnect_difference(config, wanted, found));
             }
             (differences, true)

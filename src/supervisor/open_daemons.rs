@@ -1,36 +1,29 @@
 //! Keeps root from starting an ldmsd that obeys anyone, unless the configuration asks for that.
 
-use anyhow::ensure;
 use nix::unistd::geteuid;
 
 use crate::config::model::Daemon;
+use crate::util::NameSet;
 
-/// Checks a daemon that starts from its generated file.
-///
-/// # Errors
-/// This process runs as root, and an endpoint has neither `auth` nor a `default_auth`.
-pub(crate) fn check_daemon_with_file(daemon: &Daemon) -> anyhow::Result<()> {
-    refuse_if(daemon.is_open_by_omission(), daemon)
+/// Returns whether a daemon must not start from its generated file.
+pub(crate) fn is_refused_with_file(daemon: &Daemon) -> bool {
+    daemon.is_open_by_omission() && geteuid().is_root()
 }
 
-/// Checks a daemon that starts with only its control endpoint, whose `auth` becomes the default of the others.
-/// `default_auth` is not passed on, because maestro could not connect without an `auth`.
-///
-/// # Errors
-/// This process runs as root, the control endpoint has no `auth`, and `default_auth` is not `none`.
-pub(super) fn check_bare_daemon(daemon: &Daemon) -> anyhow::Result<()> {
+/// Returns whether a daemon must not start with only its control endpoint, whose `auth` becomes the default of the
+/// others. `default_auth` is not passed on, because maestro could not connect without an `auth`.
+pub(super) fn is_refused_without_file(daemon: &Daemon) -> bool {
     let is_omitted = daemon.control_endpoint().is_some_and(|endpoint| endpoint.auth.is_omitted);
-    refuse_if(is_omitted && daemon.default_auth_plugin() != Some("none"), daemon)
+    is_omitted && daemon.default_auth_plugin() != Some("none") && geteuid().is_root()
 }
 
-fn refuse_if(is_open: bool, daemon: &Daemon) -> anyhow::Result<()> {
-    ensure!(
-        !(is_open && geteuid().is_root()),
+/// Says why these daemons are not started, and what to do. The text has no final period.
+pub(crate) fn refusal(daemons: &NameSet) -> String {
+    format!(
         "an endpoint of {} has no `auth`, so any user could control an ldmsd that runs as root. Add `auth: munge` to \
          the endpoint, or accept that with `default_auth: none` in the `daemons` entry",
-        daemon.name
-    );
-    Ok(())
+        daemons.excerpt()
+    )
 }
 
 /// Returns whether root would undo the authentication of the `current` generated file by starting an `earlier` one.

@@ -80,3 +80,21 @@ async fn in_namespace_root_selects_the_maestro_of_a_user_only_by_its_address() {
     assert!(as_user(&site, "maestro_ctrl").args(["drain", "agg-2"]).output().unwrap().status.success());
     site.until_placed(WITHOUT_SECOND).await;
 }
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn in_namespace_stopped_service_is_critical_for_a_user_who_cannot_read_its_etcd_file() {
+    if ran_in_own_network() {
+        return;
+    }
+    let site = shared_site().await;
+    fs::create_dir_all(site.path("etc/maestro")).unwrap();
+    site.write_text("etc/maestro/options", "MAESTRO_OPTIONS=\"--cluster /etc/maestro/etcd.yaml --prefix site\"\n");
+    site.write_etcd_yaml("etc/maestro/etcd.yaml", &["127.0.0.1:2379".to_owned()], "");
+    fs::set_permissions(site.path("etc/maestro/etcd.yaml"), Permissions::from_mode(0o640)).unwrap();
+    let script =
+        format!("mount --bind etc /etc && setpriv --reuid {USER} --regid {USER} --clear-groups ./maestro_ctrl status");
+    let output = site.command("unshare").args(["--mount", "sh", "-c", &script]).output().unwrap();
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.code() == Some(2) && text.contains("/etc/maestro/etcd.yaml"), "{output:?}");
+}

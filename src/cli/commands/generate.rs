@@ -20,7 +20,7 @@ use crate::config::parse::Purpose;
 use crate::desired::startup::{MARK, Omission, StartupFiles};
 use crate::ldmsd::Numbering;
 use crate::runtime::is_outage;
-use crate::supervisor::{LdmsdProgram, replace_private_file};
+use crate::supervisor::{LdmsdProgram, replace_private_file, taken_localhost_ports};
 use crate::util::words::pluralize;
 use crate::util::{Name, NameSet, excerpt, hostlist};
 
@@ -77,8 +77,12 @@ async fn print(
     daemon: &str,
     version: Option<Numbering>,
 ) -> anyhow::Result<()> {
-    let (cluster, files) = prepare(selection, purpose, version).await?;
+    let (cluster, mut files) = prepare(selection, purpose, version).await?;
     let name = find_daemon_name(&cluster, daemon)?;
+    // Under `ldmsd -y`, this is the daemon's own host.
+    if files.listens_for_slurm(name) && LdmsdProgram::of_caller().await.is_some() {
+        files = files.with_taken_ports(taken_localhost_ports(&[&cluster.daemons[name]]).await);
+    }
     let file = files.generate(name)?;
     warn_about_omissions(&[(name, file.omitted)]);
     printing::print(&file.text)?;

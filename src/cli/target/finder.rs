@@ -1,6 +1,7 @@
 //! Finds a running maestro of a cluster and queries its HTTP API. While etcd is down, cached addresses are used.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -136,7 +137,14 @@ impl Finder {
         path: &str,
         mut reasons: Vec<String>,
     ) -> anyhow::Result<Response<T>> {
-        let (options, members) = cli::etcd_file(self.etcd_file.as_deref()).map_err(BadEtcdFile)?;
+        let (options, members) = match cli::etcd_file(self.etcd_file.as_deref()) {
+            Ok(settings) => settings,
+            // The service's file is private, so that an ordinary user sees only the instances of this host.
+            Err(error) if matches!(self.route, Route::LocalEtcd(_)) && !reasons.is_empty() && is_denied(&error) => {
+                bail!("{}\ninstances on other hosts are unknown: {error:#}", reasons.join("\n"))
+            }
+            Err(error) => return Err(BadEtcdFile(error).into()),
+        };
         let store = EtcdStore::for_command(&options).map_err(|error| BadEtcdFile(error.into()))?;
         let known = KnownInstances::for_etcd(&options);
         let without_etcd = async || {
@@ -267,6 +275,10 @@ pub(in crate::cli) async fn query_any<T: DeserializeOwned>(
             Err(_head_start_is_over) => {}
         }
     }
+}
+
+fn is_denied(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
 }
 
 async fn run_after_delay<T>(delay: Duration, work: impl Future<Output = T>) -> T {

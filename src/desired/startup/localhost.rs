@@ -9,7 +9,9 @@ use crate::config::model::{Cluster, Daemon};
 use crate::desired::config::ListenWanted;
 use crate::util::address::is_loopback;
 
-pub(super) const SLURM_SAMPLERS: [&str; 2] = ["slurm_sampler", "slurm_sampler2"];
+pub(crate) fn is_slurm_sampler(library: &str) -> bool {
+    matches!(library, "slurm_sampler" | "slurm_sampler2")
+}
 
 /// Adds a listener on `localhost` for each `sock` port, with the authentication of the first listener of that port.
 pub(super) fn add_listeners(listens: &mut Vec<ListenWanted>, is_taken: impl Fn(u16) -> bool) {

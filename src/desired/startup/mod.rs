@@ -26,7 +26,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-pub(crate) use localhost::shared_ports;
+pub(crate) use localhost::{is_slurm_sampler, shared_ports};
 pub use options::OptionError;
 pub(super) use options::runtime_commands;
 pub(crate) use options::{applies_at_run_time, default_memory_variable, log_rotation_interval};
@@ -164,7 +164,7 @@ impl StartupFiles {
     /// Returns whether a daemon needs a listener on `localhost`.
     pub(crate) fn listens_for_slurm(&self, name: &Name) -> bool {
         let mut plugins = self.site.relations.plugins_of(&self.site.cluster, name);
-        plugins.any(|plugin| localhost::SLURM_SAMPLERS.contains(&plugin.plugin.as_str()))
+        plugins.any(|plugin| is_slurm_sampler(&plugin.plugin))
     }
 
     /// Returns whether a daemon is an aggregator from which another collects.
@@ -176,6 +176,12 @@ impl StartupFiles {
         let Some(daemon) = self.site.cluster.daemons.get(name) else { return Err(StartupError::Unknown(name.clone())) };
         let version = self.version;
         let mut config = self.config(daemon);
+        // The listener may be what ends the daemon, so the file without plugins has none.
+        if has_plugins && self.listens_for_slurm(name) {
+            let shared = self.shared_ports.get_or_init(|| localhost::shared_ports_by_host(&self.site.cluster));
+            let is_shared = |port| shared.get(&daemon.host).is_some_and(|ports| ports.contains(&port));
+            localhost::add_listeners(&mut config.listens, |port| is_shared(port) || self.taken_ports.contains(&port));
+        }
         let nothing = Observation::default();
         let nothing_sent = LastApplied::default();
         let none = BTreeSet::new();
@@ -298,11 +304,6 @@ impl StartupFiles {
         let mut taken = BTreeSet::new();
         listens
             .retain(|listen| taken.insert((listen.endpoint.xprt.clone(), listen.endpoint.port, listen.host.clone())));
-        if self.listens_for_slurm(&daemon.name) {
-            let shared = self.shared_ports.get_or_init(|| localhost::shared_ports_by_host(&self.site.cluster));
-            let is_shared = |port| shared.get(&daemon.host).is_some_and(|ports| ports.contains(&port));
-            localhost::add_listeners(&mut listens, |port| is_shared(port) || self.taken_ports.contains(&port));
-        }
         config.listens = listens;
         config
     }

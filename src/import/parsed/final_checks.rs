@@ -2,6 +2,7 @@
 
 use super::{DaemonParser, ParsedDaemon, ParsedPlugin};
 use crate::config::model::{Updater, UpdaterMode};
+use crate::desired::startup::is_slurm_sampler;
 use crate::ldmsd::Verb;
 
 impl DaemonParser<'_> {
@@ -13,6 +14,14 @@ impl DaemonParser<'_> {
         self.remark_on_idle_stores();
         self.remark_on_idle_updaters();
         self.remark_on_undefined_variables();
+        self.remark_on_localhost_listeners();
+    }
+
+    /// A generated file has these listeners again, but only for the samplers of Slurm.
+    fn remark_on_localhost_listeners(&mut self) {
+        if !self.parsed.plugins.iter().any(|plugin| is_slurm_sampler(&plugin.library)) {
+            self.localhost_listeners.iter().for_each(|(location, omission)| self.remarks.omit(location, omission));
+        }
     }
 
     /// Remarks on updaters that maestro will give an offset. Without one, ldmsd fetches while the samplers are

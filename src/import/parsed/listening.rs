@@ -51,11 +51,16 @@ impl DaemonParser<'_> {
         let xprt = if xprt.has_variable() { "sock" } else { xprt };
         let first = self.parsed.listens.iter().find(|first| first.port == port && first.xprt == xprt);
         if let Some(kept) = first.and_then(|first| first.host.as_ref()).filter(|kept| Some(*kept) != host.as_ref()) {
-            self.omit(format!(
+            let omission = format!(
                 "only the first listener on port {port} is imported, so producers connect to `{kept}`. Add an endpoint \
                  for `{}`",
                 host.as_deref().unwrap_or("0.0.0.0")
-            ));
+            );
+            let has_same_auth = first.is_some_and(|first| first.auth == endpoint.auth);
+            if has_same_auth && xprt == "sock" && host.as_deref() == Some("localhost") {
+                return self.localhost_listeners.push((self.location.clone(), omission));
+            }
+            self.omit(omission);
         }
         let bind_all = host.is_none();
         self.parsed.listens.push(Endpoint { xprt: xprt.to_owned(), port, host, bind_all, ..endpoint });

@@ -82,6 +82,7 @@ impl ParsedDaemon {
             started: BTreeSet::new(),
             start_expressions: Vec::new(),
             unmatched_producers: Vec::new(),
+            localhost_listeners: Vec::new(),
             updaters: Vec::new(),
             updater_positions: HashMap::new(),
             used_variables: BTreeSet::new(),
@@ -189,6 +190,8 @@ struct DaemonParser<'r> {
     start_expressions: Vec<String>,
     /// The producers that no `prdcr_start_regex` has matched.
     unmatched_producers: Vec<String>,
+    /// The listeners on `localhost` that only repeat another, each with the text of its omission.
+    localhost_listeners: Vec<(Location, String)>,
     /// The location of each `updtr_add`, in the order of the updaters.
     updaters: Vec<Location>,
     /// The position of the first updater of each name.

@@ -519,6 +519,19 @@ fn listener_on_all_addresses_belongs_to_the_host_of_its_daemon() {
 }
 
 #[test]
+fn second_listener_on_localhost_is_omitted_unless_it_is_generated_again() {
+    for (plugin, is_omitted) in [("slurm_sampler", false), ("meminfo", true)] {
+        let text = format!(
+            "listen xprt=sock port=411 host=n1\nlisten xprt=sock port=411 host=localhost\nload name={plugin}\n\
+             config name={plugin} producer=n1 instance=n1/{plugin}\n"
+        );
+        let (yaml, remarks) = imported(&[("n1.conf", &text)]);
+        assert_eq!(remarks.iter().any(Remark::is_missing), is_omitted, "{remarks:?}");
+        assert_eq!(startup_files(&read("site.yaml", &yaml))["n1.conf"].contains("host=localhost"), !is_omitted);
+    }
+}
+
+#[test]
 fn listener_on_a_second_network_is_marked_as_omitted() {
     let omissions = |first: &str| {
         let file = format!("listen xprt=sock port=411 {first}\nlisten xprt=sock port=411 host=fast\n");

@@ -311,6 +311,26 @@ fn daemons_that_match_the_file_have_no_changes() {
     }
 }
 
+#[test]
+fn shortened_reconnect_restarts_no_producer_and_is_not_listed() {
+    let with =
+        |reconnect: &str| read(&TREE.replace("6]-ep\", reconnect: 1s", &format!("6]-ep\", reconnect: {reconnect}")));
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, with("1s"));
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    let begin_us = world.now_us();
+    world.configure(with("20s"));
+    world.run_for(30 * SECOND_US);
+    assert_eq!(world.sent_since(begin_us), [""; 0]);
+    assert_eq!(preview(&mut world).changes, []);
+
+    let (node, producer) = (Name::from("node-1"), Name::from("node-1-ep"));
+    world.kill(&node);
+    world.run_for(10 * SECOND_US);
+    assert_eq!(world.producers_on(&"agg-1".into())[&producer].reconnect_us, Some(500_000));
+    world.assert_converges();
+}
+
 /// Draws configurations until the daemons accept the files of the earlier one.
 fn draw(
     seed: u64,
