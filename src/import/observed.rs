@@ -35,9 +35,9 @@ pub(crate) fn render_running_daemon(
         format!("prdcr_listen_add name={name}{regex}{ip}\n")
     });
     let own = observed.producers.iter().filter(|(name, _)| is_in_use(name, observed));
-    let text = [format!(
-        "daemon_name name={host}\ndefault_auth plugin={plugin}{options}\nlisten xprt=sock port={port} host={host}\n"
-    )];
+    // That a daemon is open does not show that its site wants it to be.
+    let default_auth = if auth.is_omitted { String::new() } else { format!("default_auth plugin={plugin}{options}\n") };
+    let text = [format!("daemon_name name={host}\n{default_auth}listen xprt=sock port={port} host={host}\n")];
     let text = text
         .into_iter()
         .chain(domains)

@@ -3,7 +3,7 @@
 use super::listening::pairs;
 use super::tracked_command::TrackedCommand;
 use super::{DaemonParser, to_hostlist_name};
-use crate::config::model::{AuthDomain, Endpoint};
+use crate::config::model::Endpoint;
 use crate::import::shell;
 use crate::ldmsd::Verb;
 
@@ -75,7 +75,7 @@ impl DaemonParser<'_> {
                 {
                     options.entry("conf".to_owned()).or_insert_with(|| file.clone());
                 }
-                self.parsed.default_auth = AuthDomain::of_default(value, options);
+                self.set_default_auth(value, options);
             }
             "default_auth_args" => self.parsed.default_auth.options.extend(pairs(value)),
             "listen" => {

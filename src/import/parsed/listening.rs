@@ -20,7 +20,7 @@ impl DaemonParser<'_> {
             }
             Verb::DefaultAuth => {
                 let plugin = command.owned("plugin").unwrap_or_else(|| "none".to_owned());
-                self.parsed.default_auth = AuthDomain::of_default(&plugin, options);
+                self.set_default_auth(&plugin, options);
             }
             _ => {
                 let mut auth = self.parsed.domain(command.get("auth"));
@@ -37,6 +37,16 @@ impl DaemonParser<'_> {
                 let Some(endpoint) = self.parse_record::<Endpoint>(command) else { return };
                 self.add_listen(address, Endpoint { auth, ..endpoint });
             }
+        }
+    }
+
+    /// Sets the authentication of listeners that name none. A written `none` is kept as an option, because no `auth` shows it.
+    pub(super) fn set_default_auth(&mut self, plugin: &str, options: BTreeMap<String, String>) {
+        self.parsed.default_auth = AuthDomain::of_default(plugin, options);
+        if self.parsed.default_auth.is_omitted {
+            self.parsed.options.insert("default_auth".to_owned(), plugin.to_owned());
+        } else {
+            self.parsed.options.remove("default_auth");
         }
     }
 
