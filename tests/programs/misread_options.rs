@@ -4,7 +4,7 @@ use crate::sandbox::Sandbox;
 
 const CLUSTER: &str = r#"
 daemons:
-  - { names: &cpu "c[1-4]", hosts: *cpu, endpoints: &ep [ { ports: 411, maestro_comm: true } ] }
+  - { names: &cpu "c[1-4]", hosts: *cpu, endpoints: &ep [ { ports: 411, maestro_comm: true, auth: munge } ] }
   - { names: &gpu "g[1-2]", hosts: *gpu, endpoints: *ep }
   - { names: agg, hosts: agg, endpoints: *ep }
 aggregators:
@@ -53,7 +53,10 @@ fn working_file_passes_without_a_remark() {
         ("/data", "/data, rolltype: 2, rollover: 0, altheader: 1"),
         ("/data }", "/data }, { container: site, schema: meminfo, buffer: 0 }"),
         ("{ schema", "{ producer: '${ME}', instance: '${ME}/meminfo', schema"),
-        ("*ep }", "[ { ports: 411, maestro_comm: true }, { names: 'g[1-2]-any', ports: 412, hosts: 0.0.0.0 } ] }"),
+        (
+            "*ep }",
+            "[ { ports: 411, maestro_comm: true }, { names: 'g[1-2]-any', ports: 412, hosts: 0.0.0.0 } ], default_auth: none }",
+        ),
         ("{ interval: 5s }", "{ interval: 1s }"),
     ] {
         assert_eq!(check(old, new), (true, String::new()), "{new}");

@@ -18,7 +18,10 @@ const SECRETS: [(&str, &str); 7] = [
         "hosts: \"NETWORK.[1-8]\"
     environment: { DB_PASSWORD: hunter-variable, API_TOKEN: 'hunter-first hunter-second' }",
     ),
-    ("hosts: \"NETWORK.31\"", "hosts: \"NETWORK.31\"\n    environment: { STORE_SECRET: hunter-local }"),
+    (
+        "hosts: \"NETWORK.31\"",
+        "hosts: \"NETWORK.31\"\n    default_auth: none\n    environment: { STORE_SECRET: hunter-local }",
+    ),
     (
         "ports: 10101",
         "ports: 10101

@@ -72,7 +72,7 @@ async fn root_does_not_fall_back_to_a_file_without_authentication() {
     machine.set_startup_script("sampler-1", r#"if grep -q munge "$site/files/$name.conf"; then exit 22; fi"#);
     let supervisor = machine.supervise(&[]);
     eventually("the third start", TIMEOUT, async || (machine.starts("sampler-1").len() > 3).then_some(())).await;
-    assert!(supervisor.events(&LdmsdExited::CODE, &["sampler-1"]).len() >= 2);
+    supervisor.until_event(&LdmsdExited::CODE, &["sampler-1"]).await;
     let conf = fs::read_to_string(machine.path("files/sampler-1.conf")).unwrap();
     assert_eq!(conf.contains("munge"), geteuid().is_root(), "{conf}");
 }

@@ -23,14 +23,14 @@ const YAML: &str = r#"
 daemons:
   - names: agg
     hosts: 127.0.0.2
-    environment: { LABEL: "of-the-YAML" }
     default_auth: none
+    environment: { LABEL: "of-the-YAML" }
     endpoints:
       - { names: agg-e, ports: "[10001]", xprt: sock, maestro_comm: True }
   - names: sampler-1
     hosts: localhost
-    environment: { LABEL: "of-the-YAML" }
     default_auth: none
+    environment: { LABEL: "of-the-YAML" }
     endpoints:
       - { names: sampler-1-e, ports: "[10002]", xprt: sock, maestro_comm: True }
   - names: "far-[1-2]"

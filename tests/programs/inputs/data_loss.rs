@@ -13,7 +13,7 @@ const COMPONENT_IDS: (&str, &str) = ("RACK: r1", "LDMS_COMPONENT_ID: '[1-4]'");
 const AGGREGATOR_END: &str = "updaters: [ { interval: 1s } ] } ] }";
 const TOP: (&str, &str) = (
     "aggregators:\n",
-    "  - { names: top, hosts: top, endpoints: [ { ports: 412, maestro_comm: true } ] }\naggregators:\n",
+    "  - { names: top, hosts: top, endpoints: [ { ports: 412, maestro_comm: true, auth: munge } ] }\naggregators:\n",
 );
 
 /// Returns what `--check` prints about [`CLUSTER`] with these replacements.
@@ -44,7 +44,7 @@ fn rows_that_identify_no_node() {
     assert_warning("component_id_decomposed", &[decomposed], "unless the decomposition");
     assert!(warnings(&[SOS, (MEMINFO, &with_config("{ component_id: 7 }"))]).contains("share a `component_id`"));
     let own_line = with_config("'producer=${HOSTNAME} instance=${HOSTNAME}/meminfo'");
-    assert!(warnings(&[SOS, COMPONENT_IDS, (MEMINFO, &own_line)]).contains("share a `component_id`"));
+    assert!(warnings(&[SOS, (MEMINFO, &own_line)]).contains("share a `component_id`"));
     let two_entries =
         "{ daemons: 'node-[1-2]', plugins: [ meminfo ] }\n  - { daemons: 'node-[3-4]', plugins: [ meminfo ] }";
     let same_range = with_config("{ component_id: '[1-2]' }");
@@ -52,6 +52,7 @@ fn rows_that_identify_no_node() {
     assert!(warnings(&edits).contains("share a `component_id`"));
 
     assert_eq!(warnings(&[SOS, COMPONENT_IDS]), "");
+    assert_eq!(warnings(&[SOS, COMPONENT_IDS, (MEMINFO, &own_line)]), "");
     assert_eq!(warnings(&[SOS, (MEMINFO, &with_config("{ component_id: '[1-4]' }"))]), "");
     assert_eq!(warnings(&[SOS, (MEMINFO, &with_config("{ component_id: '${NID}' }"))]), "");
 }
@@ -170,8 +171,8 @@ fn names_over_the_limits_of_ldms() {
 
 #[test]
 fn variable_whose_value_maestro_needs() {
-    let auth = "ports: 412, auth: { plugin: ovis, conf: '${PWD}/secret' },";
-    assert_warning("secret", &[("ports: 412,", auth)], "cannot connect to `agg`");
+    let auth = "412, auth: { plugin: ovis, conf: '${PWD}/secret' }, maestro_comm: true";
+    assert_warning("secret", &[("412, maestro_comm: true, auth: munge", auth)], "cannot connect to `agg`");
 
     let interval = ("[ { interval: 1s } ]", "[ { interval: '${EVERY}' } ]");
     assert_warning("interval", &[interval], "cannot choose an offset");

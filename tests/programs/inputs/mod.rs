@@ -11,10 +11,10 @@ const CLUSTER: &str = "\
 daemons:
   - names: &nodes node-[1-4]
     hosts: host-[1-4]
-    endpoints: [ { ports: 411, maestro_comm: true } ]
+    endpoints: [ { ports: 411, maestro_comm: true, auth: munge } ]
     environment:
       RACK: r1
-  - { names: agg, hosts: agg, endpoints: [ { ports: 412, maestro_comm: true } ] }
+  - { names: agg, hosts: agg, endpoints: [ { ports: 412, maestro_comm: true, auth: munge } ] }
 aggregators:
   - { daemons: agg, peers: [ { daemons: *nodes, updaters: [ { interval: 1s } ] } ] }
 samplers:

@@ -105,7 +105,7 @@ fn syntax_errors_name_the_fix() {
     assert_diagnostics("syntax", 1, &[
         ("[ meminfo ] }", "[ meminfo }", "11:33: error: ", "`]`"),
         ("[ meminfo ] }", "&p [ meminfo }", "11:36: error: ", "`]`"),
-        ("411, maestro_comm: true }", "411, maestro_comm: true", "4:18: error: ", "`}`"),
+        ("auth: munge }", "auth: munge", "4:18: error: ", "`}`"),
         ("ports: 411", "ports: [411-414]", "4:27: error: ", "\"[411-414]\""),
         ("names: agg,", "names: “agg-[1-2]”,", "7:", "\""),
     ]);
@@ -164,8 +164,8 @@ fn check_strictly(yaml: &str) -> Finished {
 fn group_with_very_many_advertising_connections_gets_a_note() {
     let yaml = r#"
 daemons:
-  - { names: "n-[1-1000]", hosts: "n-[1-1000]", endpoints: [ { ports: 411, maestro_comm: true } ] }
-  - { names: "a-[1-64]", hosts: "a-[1-64]", endpoints: [ { names: "a-[1-64]", ports: 411, maestro_comm: true } ] }
+  - { names: "n-[1-1000]", hosts: "n-[1-1000]", endpoints: [ { ports: 411, maestro_comm: true, auth: munge } ] }
+  - { names: "a-[1-64]", hosts: "a-[1-64]", endpoints: [ { names: "a-[1-64]", ports: 411, maestro_comm: true, auth: munge } ] }
 samplers: [ { daemons: "n-[1-1000]", plugins: [ { name: meminfo, interval: 2s } ], advertise: { to: "a-[1-64]" } } ]
 aggregators: [ { daemons: "a-[1-64]", prdcr_listen: [ { updaters: [ { interval: 2s } ] } ] } ]
 "#;
@@ -176,7 +176,7 @@ aggregators: [ { daemons: "a-[1-64]", prdcr_listen: [ { updaters: [ { interval: 
 #[test]
 fn offsets_that_rule_out_exact_moves_get_a_note_with_ones_that_work() {
     let yaml = r#"
-daemons: [ { names: "d-[1-5]", hosts: "h-[1-5]", endpoints: [ { ports: 411, maestro_comm: true } ] } ]
+daemons: [ { names: "d-[1-5]", hosts: "h-[1-5]", endpoints: [ { ports: 411, maestro_comm: true, auth: munge } ] } ]
 samplers: [ { daemons: "d-[1-2]", plugins: [ { name: meminfo, interval: 2s } ] } ]
 aggregators:
   - { daemons: "d-[3-4]", peers: [ { daemons: "d-[1-2]", updaters: [ { interval: 2s, offset: 400ms } ] } ] }
@@ -185,6 +185,15 @@ aggregators:
     check_strictly(yaml).assert(0, &["c.yaml:6:", "note: ", "200ms for `d-[3-4]`", "400ms for `d-5`"]);
     for exact in [yaml.replace("800ms", "600ms"), yaml.replace("400ms", "200ms").replace("800ms", "400ms")] {
         assert_eq!(check_strictly(&exact).stderr, "");
+    }
+}
+
+#[test]
+fn daemons_that_are_open_by_omission_get_a_note() {
+    let open = CLUSTER.replace("ports: 412, maestro_comm: true, auth: munge", "ports: 412, maestro_comm: true");
+    check_strictly(&open).assert(0, &["c.yaml:7:", "note: ", "`agg` as root", "`auth: munge`", "`default_auth: none`"]);
+    for accepted in [CLUSTER, &open.replace("hosts: agg,", "hosts: agg, default_auth: none,")] {
+        assert_eq!(check_strictly(accepted).stderr, "");
     }
 }
 

@@ -86,7 +86,7 @@ fn file_may_name_ten_thousand_hosts_one_by_one() {
 fn nothing_about_maestro_is_reported_when_generating() {
     for endpoint in ["ports: 411", "ports: 411, xprt: rdma, maestro_comm: true, auth: { plugin: ovis, conf: /absent }"]
     {
-        let sandbox = with_parser(&CLUSTER.replace("ports: 411, maestro_comm: true", endpoint));
+        let sandbox = with_parser(&CLUSTER.replace("ports: 411, maestro_comm: true, auth: munge", endpoint));
         assert!(sandbox.run("maestro_ctrl -y c.yaml --check").stderr.contains("maestro"));
         let outcome = sandbox.run("maestro_ctrl -y c.yaml -n node-2");
         assert_eq!((outcome.code, outcome.stderr.as_str()), (Some(0), ""));
