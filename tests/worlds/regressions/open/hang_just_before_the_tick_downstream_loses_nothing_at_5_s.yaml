@@ -14,7 +14,7 @@ cluster:
     advertises: false
 version: V45
 variant: Peers
-latencies: 1
+latencies: 25
 faults:
   - { at: 31.0, until: 71.0, fault: Hanging, on: [agg-1] }
 healed: 90.0
