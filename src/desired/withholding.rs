@@ -79,7 +79,8 @@ impl Withholding<'_> {
 
     fn withhold_further_configs(&mut self, instance: Name, hazard: ConfigHazard) {
         let Some(wanted) = self.config.plugins.get_mut(&instance) else { return };
-        wanted.configs.retain(|options| ConfigHazard::of_config(&wanted.plugin, options, self.version).is_none());
+        let all = wanted.configs.clone();
+        wanted.configs.retain(|options| ConfigHazard::of_config(&wanted.plugin, options, &all, self.version).is_none());
         wanted.legacy_configs.clone_from(&wanted.configs);
         self.withheld.push(Withheld { subject: Subject::Plugin(instance), hazard, loses_rows: false });
     }

@@ -44,7 +44,7 @@ pub enum ConfigHazard {
 impl ConfigHazard {
     /// Returns the hazard of a plugin with these `config` commands.
     pub(crate) fn of_plugin(library: &str, configs: &[String], version: LdmsVersion) -> Option<ConfigHazard> {
-        let hazard_of = |options: &String| ConfigHazard::of_config(library, options, version);
+        let hazard_of = |options: &String| ConfigHazard::of_config(library, options, configs, version);
         let plugin = PluginLibrary::named(library);
         if plugin.role() != PluginRole::Store {
             return configs.iter().find_map(hazard_of);
@@ -53,8 +53,13 @@ impl ConfigHazard {
         configs.get(plugin.main_config(configs)).and_then(hazard_of).or_else(further)
     }
 
-    /// Returns the hazard of one `config` command with these options.
-    pub(crate) fn of_config(library: &str, options: &str, version: LdmsVersion) -> Option<ConfigHazard> {
+    /// Returns the hazard of one `config` command among `all` those of its plugin.
+    pub(crate) fn of_config(
+        library: &str,
+        options: &str,
+        all: &[String],
+        version: LdmsVersion,
+    ) -> Option<ConfigHazard> {
         let words = || options.split_whitespace();
         // A variable may stand for any options.
         let has = |key: &str| words().any(|word| word.starts_with("${") || word.split('=').next() == Some(key));
@@ -69,7 +74,7 @@ impl ConfigHazard {
                 let option = keys.find(|key| !key.starts_with("${") && !accepted.contains(key))?.to_owned();
                 Some(ConfigHazard::RefusedOption { library: library.to_owned(), option })
             }
-            PluginProperty::ChecksCsvOptions => csv_options::find_mistake(options, version).map(ConfigHazard::Csv),
+            PluginProperty::ChecksCsvOptions => csv_options::find_mistake(options, all, version).map(ConfigHazard::Csv),
             PluginProperty::JamsOnWrongRollover => {
                 csv_options::find_jamming_mistake(options).map(ConfigHazard::FunctionCsv)
             }

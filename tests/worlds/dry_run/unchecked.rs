@@ -23,7 +23,7 @@ fn change_that_only_ldmsd_can_judge_is_not_verified() {
         (TREE, ("container: all", "container: all, decomposition: /rows.json"), DecompositionNotVerified),
         (TREE, ("container: all", "container: new, metrics: [ MemFre ]"), MetricsNotVerified),
         (TREE, ("container: all", "container: all, producers: [ { regex: agg-1 } ]"), SelectionNotVerified),
-        (TREE, ("path: /data", "path: /data, buffertype: 9"), OptionsNotVerified),
+        (TREE, ("path: /data", "path: /data, array_sep: x"), OptionsNotVerified),
         (&with_own_plugin, ("200ms", "200ms, sets: [ { regex: meminfo, field: schema } ]"), SelectionNotVerified),
     ] {
         let change = predict(yaml, edit);
