@@ -33,6 +33,7 @@ pub(crate) fn full_scope(sections: Sections) -> Scope {
         at_start: sections.starts_with,
         all_samples: false,
         samples: Vec::new(),
+        copies: false,
     }
 }
 
@@ -115,7 +116,7 @@ impl StatusQuery {
         if scope.plugins {
             commands.push(Command::new(Verb::PlugnStatus));
         }
-        if self.needs_directory() {
+        if self.reads_own_sets() {
             commands.push(Command::new(Verb::PlugnSets));
         }
         if scope.at_start {
@@ -135,6 +136,10 @@ impl StatusQuery {
 
     /// Returns whether the directory of metric sets must be listed too. The directory contains the sets' update hints.
     pub(crate) fn needs_directory(&self) -> bool {
+        self.reads_own_sets() || self.scope.copies
+    }
+
+    fn reads_own_sets(&self) -> bool {
         self.scope.plugins && self.sections.samples
     }
 
@@ -185,10 +190,11 @@ impl StatusQuery {
         if is_busy {
             return (observed, fingerprint);
         }
+        observed.copies = scope.copies.then(|| directory.clone());
         if scope.plugins {
             let plugins = responses.next().and_then(parse_json);
             let mut sets: Vec<PluginSets> = Vec::new();
-            if self.needs_directory() {
+            if self.reads_own_sets() {
                 sets = responses.next().and_then(parse_json).unwrap_or_default();
                 observed.published = Some(Observation::published_from(&directory));
                 observed.newest = Some(Observation::newest_from(&sets, &directory));

@@ -8,7 +8,7 @@ use crate::config::model::Cluster;
 use crate::config::parse;
 use crate::controller::checkpoint::Checkpoint;
 use crate::controller::daemon::open_listeners::OpenListeners;
-use crate::controller::daemon::{AgentSession, ReconcileContext, ReconcileOutcome, Reconciler};
+use crate::controller::daemon::{AgentSession, ListContext, ReconcileContext, ReconcileOutcome, Reconciler};
 use crate::controller::facts::update_schedule::UpdateSchedule;
 use crate::controller::facts::view::Flow;
 use crate::controller::group::GroupPlanner;
@@ -221,7 +221,13 @@ pub(super) fn reconcile_context<'a>(
     open_listeners: &'a mut OpenListeners,
     now: Now,
 ) -> ReconcileContext<'a> {
+    let lists = ListContext {
+        reports: Box::leak(Box::default()),
+        names: const { &BTreeMap::new() },
+        owners_elsewhere: const { &BTreeMap::new() },
+    };
     ReconcileContext {
+        lists,
         site,
         schedule,
         plugin_stats,

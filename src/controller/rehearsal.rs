@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::agent::{Report, Sections, Target};
 use crate::config::model::Cluster;
-use crate::controller::daemon::{Intent, Reconciler};
+use crate::controller::daemon::{Intent, ListContext, Reconciler};
 use crate::controller::facts::finding::{Finding, FindingTotals};
 use crate::controller::planning::plan_context;
 use crate::controller::repairs::advertisements;
@@ -121,9 +121,10 @@ impl Rehearsal {
         let mut merged: BTreeMap<ConditionId, (Finding, FindingTotals)> = BTreeMap::new();
         for name in names {
             let incompatible = advertisements::incompatible_aggregators(state, &name);
-            let Some(daemon) = state.daemons.get_mut(&name) else { continue };
+            let Some((daemon, reports)) = state.daemons.get_with_reports(&name) else { continue };
+            let lists = ListContext { reports, names: &BTreeMap::new(), owners_elsewhere: &BTreeMap::new() };
             let (intent, findings) =
-                daemon.rehearse(&state.site, &state.schedule, open_listeners, incompatible, self.now);
+                daemon.rehearse(&state.site, &state.schedule, lists, open_listeners, incompatible, self.now);
             if let Some(intent) = intent {
                 visit(&state.site, &name, &intent);
             }

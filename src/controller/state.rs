@@ -9,7 +9,7 @@ use crate::controller::cluster::daemons::{Daemons, Shard};
 use crate::controller::cluster::downstream::{Edges, Hop, Owners, collectors, hops_from};
 use crate::controller::cluster::set_counts::SetCounts;
 use crate::controller::cluster::views::DaemonViews;
-use crate::controller::daemon::{Reconciler, Rescheduled};
+use crate::controller::daemon::{Reconciler, Rescheduled, recorded_owners};
 use crate::controller::facts::copies::SetCopy;
 use crate::controller::facts::drains::Drains;
 use crate::controller::facts::sampler_report::SetReport;
@@ -238,6 +238,13 @@ impl ClusterState {
             }
             _ => false,
         }
+    }
+
+    /// Returns the list of metrics that owns the container of each policy on the other members of a daemon's group.
+    pub(super) fn owners_beside(&self, daemon: &Name) -> BTreeMap<Name, u64> {
+        let storing = self.site.group_of(daemon).filter(|group| !group.stores.is_empty());
+        let others = storing.into_iter().flat_map(|group| &group.aggregators).filter(|member| *member != daemon);
+        recorded_owners(&self.site, others.filter_map(|member| Some((member, self.daemons.get(member)?.columns()))))
     }
 
     /// Returns what a sampler reports about one of its metric sets.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::advertising::advertisers_to_all;
 use super::config::{AdvertiserWanted, ProducerDefinition};
+use super::derived_names::Suffix;
 use super::plugin_config::PerNodeOptions;
 use crate::config::model::{
     AdvertisedDaemons, AggregatorGroup, AuthDomain, Cluster, MatchField, Relations, UpdaterMode,
@@ -29,6 +30,8 @@ pub struct IndexedCluster {
     groups: BTreeMap<Name, OnceLock<GroupProducers>>,
     /// The hosts with several daemons. Derived on first use, like `groups`.
     shared_hosts: OnceLock<Arc<BTreeSet<String>>>,
+    /// Derived on first use, like `groups`.
+    has_unmanaged_sources: OnceLock<bool>,
     /// The producers of each group that are aggregators themselves.
     aggregators_below: BTreeMap<Name, BTreeSet<Name>>,
     /// The groups of which a producer is an aggregator. Unlike `aggregators_below`, this includes bridges.
@@ -68,6 +71,7 @@ impl IndexedCluster {
             advertised_within,
             groups,
             shared_hosts: OnceLock::new(),
+            has_unmanaged_sources: OnceLock::new(),
             aggregators_below,
             per_node,
             set_patterns,
@@ -195,6 +199,20 @@ impl IndexedCluster {
     /// plugins from its own configuration file.
     pub(crate) fn may_sample(&self, daemon: &Name) -> bool {
         self.relations.group_of(daemon).is_none() && self.relations.sampler_groups_of(daemon).is_empty()
+    }
+
+    /// Returns whether any group collects from a daemon to which maestro does not connect.
+    pub(crate) fn has_unmanaged_sources(&self) -> bool {
+        let mut producers = self.cluster.groups.values().flat_map(|group| group.producers.values());
+        *self.has_unmanaged_sources.get_or_init(|| producers.any(|each| !self.cluster.is_managed(&each.daemon)))
+    }
+
+    /// Returns the name of the configured storage policy that a policy of an aggregator is, or is derived from.
+    pub(crate) fn configured_policy(&self, aggregator: &Name, policy: &Name) -> Name {
+        let is_configured =
+            |name: &str| self.group_of(aggregator).is_some_and(|group| group.stores.contains_key(&Name::from(name)));
+        let origin = Suffix::split(policy).filter(|(origin, _)| !is_configured(policy) && is_configured(origin));
+        origin.map_or_else(|| policy.clone(), |(origin, _)| origin.into())
     }
 
     /// Returns all producers of an aggregator's group, any of which the aggregator may have.

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::advertiser_names::{advertiser_in_use, listeners_for};
+use super::derived_names::derived_from;
 use crate::ldmsd::observation::ProducerState;
 use crate::ldmsd::{Numbering, Observation};
 use crate::util::Name;
@@ -77,7 +78,8 @@ impl Inventory {
         };
         let mut left = self.clone();
         left.producers.retain(|name| observed.producers.contains_key(name));
-        left.policies.retain(|name| observed.policies.contains_key(name));
+        left.policies
+            .retain(|name| observed.policies.contains_key(name) || derived_from(name, observed).next().is_some());
         left.advertisers.retain(advertises);
         left.listeners.retain(|name| listeners_for(name, observed).any(|found| found.running));
         left.plugins.retain(|plugin| plugin.is_loaded(observed, numbering));

@@ -13,8 +13,9 @@
 //!
 //! | Module | Question |
 //! |---|---|
-//! | [`subject`], [`advertiser_names`], [`inventory`] | What are the objects of a daemon called, and which does maestro manage? |
+//! | [`subject`], [`advertiser_names`], [`derived_names`], [`inventory`] | What are the objects of a daemon called, and which does maestro manage? |
 //! | [`config`], [`plugin_config`] | What does a desired state consist of? Which `config` does a plugin get on this node? |
+//! | [`derived_policies`] | Which policy stores one of several lists of metrics? |
 //! | [`comparison`] | Does a reported value equal the desired one? |
 //! | [`write_only`], [`applied_key`], [`change`], [`last_applied`] | What is a change, and what is recorded of the commands that a daemon does not report? |
 //! | [`services`], [`plugin_variables`] | When are the environment, the options and the listeners sent? Which plugin has read an outdated variable? |
@@ -38,6 +39,8 @@ mod change;
 mod comparison;
 mod config;
 mod daemon_config;
+mod derived_names;
+mod derived_policies;
 mod destinations;
 mod doubled_data;
 mod edits;
@@ -73,9 +76,10 @@ pub use applied_key::AppliedKey;
 pub use change::{AppliedEntry, Change, Step, WriteAhead};
 pub(crate) use comparison::Difference;
 pub use config::{
-    AdvertiserWanted, Advertising, Assignment, BoostConfig, DaemonConfig, ListenWanted, PluginWanted, PolicyWanted,
-    ProducerDefinition, ProducerWanted, Roles, Run, Schedule, SetNaming, UpdaterWanted,
+    AdvertiserWanted, Advertising, Assignment, Binding, BoostConfig, DaemonConfig, ListenWanted, PluginWanted,
+    PolicyWanted, ProducerDefinition, ProducerWanted, Roles, Run, Schedule, SetNaming, UpdaterWanted,
 };
+pub(crate) use derived_names::{Suffix, derived_from};
 pub(crate) use doubled_data::{duplicate_plugins, duplicate_policies};
 pub(crate) use edits::{Edit, edits};
 pub use indexed_cluster::IndexedCluster;
@@ -84,6 +88,7 @@ pub(crate) use omitted_auth::{ListenerAuth, Peering};
 pub(crate) use plugin_variables::outdated_variables;
 pub(crate) use plugins::DaemonPlugins;
 pub use plugins::{SamplerPlugin, samplers};
+pub(crate) use policies::{has_desired_attributes, is_narrowed};
 pub(crate) use producers::invalidate_message_subscriptions;
 pub(crate) use producers::to_delete as producers_to_delete;
 pub use producers::undeletable;

@@ -152,6 +152,8 @@ pub(crate) enum PluginProperty {
     KeepsColumns,
     /// The plugin appends to the file of an earlier policy, whatever its columns, unless files roll over.
     AppendsToFile,
+    /// The plugin creates any container that a policy names, so each list of metrics can have one.
+    DerivesContainers,
     /// An ldmsd that dies while it writes leaves the container locked.
     LocksContainer,
     /// Rows do not contain the producer name, so only `component_id` identifies their node.

@@ -127,10 +127,13 @@ fn drain_is_quick_and_exact_beside_a_slow_updater() {
 #[test]
 fn sets_are_checked_while_another_aggregator_is_out_of_reach() {
     as_written("each aggregator must have its own nodes");
-    let mut world = settled(Shape { interval_us: 2 * SECOND_US, ..SHAPE }, &[]);
+    let shape = Shape { interval_us: 2 * SECOND_US, ..SHAPE };
+    // This store keeps its first list of metrics.
+    let mut world = World::new(1, LdmsVersion::V45, read(&shape.yaml().replace("store_csv", "store_flatfile")));
+    shape.settle(&mut world, 3 * SECOND_US);
     world.cut(&name("agg-3"), false);
     world.run_for(15 * SECOND_US);
-    let (node, image) = (name("node-1"), NodeImage { added_metrics: 1, revision: 0 });
+    let (node, image) = (name("node-1"), NodeImage { added_metrics: 1, added_bytes: 0, revision: 0 });
     world.set_conditions(&node, Conditions { image, ..Conditions::default() });
     world.kill(&node);
     world.restart(&node);

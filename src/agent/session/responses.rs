@@ -21,7 +21,9 @@ impl Session {
 
     /// Handles the directory of metric sets that the batch in flight has requested.
     pub fn on_directory(&mut self, directory: Vec<SetInfo>, now: MonoTime) -> Option<Report> {
-        self.schedule.record_directory(directory.len());
+        if self.sections.samples {
+            self.schedule.record_directory(directory.len());
+        }
         self.exchange.as_mut()?.directory = Some(directory);
         self.record_sign_of_life(now);
         self.finish_exchange_if_complete(now)

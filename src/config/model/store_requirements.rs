@@ -3,8 +3,18 @@
 use super::{Cluster, Plugin, StoragePolicy};
 use crate::ldmsd::observation::ObservedPolicy;
 use crate::ldmsd::{PluginLibrary, PluginProperty};
+use crate::util::Name;
 
 impl StoragePolicy {
+    /// Returns whether maestro gives each list of metrics under the policy's schema a policy of its own.
+    pub(crate) fn follows_lists(&self, library: PluginLibrary) -> bool {
+        library.has(PluginProperty::DerivesContainers)
+            && self.decomposition.is_none()
+            && self.schema.is_some()
+            && self.container.is_some()
+            && (self.metrics.is_empty() || !library.has(PluginProperty::FailsWithMetricList))
+    }
+
     /// Returns the YAML keys that the policy lacks, and without which a plugin of this library stores nothing.
     pub(crate) fn missing_keys(&self, library: PluginLibrary) -> impl Iterator<Item = &'static str> {
         missing_keys(library, self.container.is_some(), self.decomposition.is_some())
@@ -46,6 +56,14 @@ impl Plugin {
 }
 
 impl Cluster {
+    /// Returns the `PATH/CONTAINER/SCHEMA` of a policy on a daemon. The name of the plugin stands in for a path that only
+    /// the daemon knows.
+    pub(crate) fn table_of(&self, daemon: &Name, policy: &StoragePolicy) -> Option<String> {
+        let path = self.plugins.get(&policy.plugin)?.data_path().unwrap_or(&policy.plugin);
+        let table = [path, policy.container.as_deref()?, policy.schema.as_deref()?].join("/");
+        Some(self.daemons.get(daemon)?.expand(&table))
+    }
+
     pub(crate) fn store_library_of(&self, policy: &StoragePolicy) -> PluginLibrary {
         PluginLibrary::named(self.plugins.get(&policy.plugin).map_or("", |plugin| &plugin.plugin))
     }

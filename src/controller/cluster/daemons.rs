@@ -30,6 +30,11 @@ impl Daemons {
         self.managed.get_mut(name).map(Box::as_mut)
     }
 
+    /// Like [`Self::get_mut`], together with the reports of all samplers.
+    pub(in crate::controller) fn get_with_reports(&mut self, name: &Name) -> Option<(&mut Reconciler, &ReportTable)> {
+        Some((self.managed.get_mut(name)?, &self.reports))
+    }
+
     pub(in crate::controller) fn manages(&self, name: &Name) -> bool {
         self.managed.contains_key(name)
     }

@@ -64,7 +64,9 @@ impl Reconciler {
             self.refresh.request_producer_poll(now.mono);
         }
         if let Some(stored) = stored {
-            self.copies.record_stored(&self.observed.policies, &stored);
+            let bindings = self.stores.bindings.as_ref();
+            let is_meant_for = |policy: &Name, set: &str| bindings.is_none_or(|own| own.is_meant_for(policy, set));
+            self.copies.record_stored(&self.observed.policies, &stored, is_meant_for);
         }
         progress
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{BoostSources, Rescheduled};
+use super::{BoostSources, ListContext, Rescheduled};
 use crate::controller::daemon::open_listeners::OpenListeners;
 use crate::controller::facts::update_schedule::UpdateSchedule;
 use crate::controller::sampling::PluginStats;
@@ -28,6 +28,7 @@ pub(in crate::controller) struct ReconcileContext<'a> {
     pub(in crate::controller) schedule: &'a UpdateSchedule,
     pub(in crate::controller) plugin_stats: &'a PluginStats,
     pub(in crate::controller) decompositions: &'a Decompositions,
+    pub(in crate::controller) lists: ListContext<'a>,
     /// The storage policies that crash the daemon, or are suspected of it.
     pub(in crate::controller) suspected_policies: &'a SuspectedPolicies,
     pub(in crate::controller) open_listeners: &'a mut OpenListeners,

@@ -34,6 +34,10 @@ impl KnownPolicies {
         all.map(|(policy, loaded)| (policy.clone(), loaded.as_ref().map(Decomposition::to_record))).collect()
     }
 
+    pub(super) fn contains(&self, policy: &Name) -> bool {
+        self.decompositions.contains_key(policy)
+    }
+
     pub(super) fn forget(&mut self, policy: &Name) {
         self.decompositions.remove(policy);
         self.unread.remove(policy);
@@ -78,7 +82,7 @@ impl Reconciler {
 
     /// Returns whether a policy is known to have only the `metrics` of its configuration.
     pub(in crate::controller) fn has_created(&self, policy: &Name) -> bool {
-        self.stores.known.decompositions.contains_key(policy)
+        self.stores.known.contains(policy)
     }
 
     pub(in crate::controller) fn loaded_decomposition(&self, policy: &Name) -> Option<&Decomposition> {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
+use super::bindings::Bindings;
 use super::own_sets::has_sets_per_job;
 use super::{ObserveOutcome, Reconciler};
 use crate::agent::Observed;
@@ -30,6 +31,7 @@ impl Reconciler {
     pub(super) fn record_observation(&mut self, mut observed: Observed, now: Now) -> ObserveOutcome {
         let mut outcome = ObserveOutcome::default();
         let collected_samples = observed.samples.take();
+        let directory = observed.copies.take();
         let includes_all_producers = observed.producers.is_some();
         let named_producers: Vec<Name> = observed.some_producers.keys().cloned().collect();
         let includes_updaters = observed.updaters.is_some();
@@ -52,11 +54,18 @@ impl Reconciler {
         }
         has_changed |= observed.update(&mut self.observed);
         outcome.is_unchanged = !has_changed;
+        if let Some(directory) = directory {
+            self.record_directory(directory);
+        }
 
         if includes_all_producers {
             self.update_all_producers(&mut outcome, now.mono);
         } else {
             named_producers.iter().for_each(|producer| self.update_producer(producer, &mut outcome, now.mono));
+            // The probes compare the count of sets with that of the last full poll, and would miss a set that returns.
+            if outcome.set_count_changed && self.bindings().is_some_and(Bindings::watches_producers) {
+                self.refresh.request_producer_poll(now.mono);
+            }
         }
         if includes_updaters {
             let updaters = self.observed.updaters.values();

@@ -89,6 +89,8 @@ pub(in crate::controller) struct ReconcileOutcome {
     pub(in crate::controller) checkpoint: Option<Activity>,
     /// The producers whose new addresses the resolver has returned only after a retry.
     pub(in crate::controller) resolved_late: Vec<Name>,
+    /// The producers that restart for the binding of a storage policy, and need a boost afterwards.
+    pub(in crate::controller) reconnected_for_lookup: Vec<Name>,
     /// Changes are waiting until the checkpoint has the daemon's current record.
     pub(in crate::controller) writes_ahead: bool,
 }

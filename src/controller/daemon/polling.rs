@@ -27,7 +27,7 @@ const RESTART_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const PROMPT_STOP_TIME: Duration = Duration::from_secs(2);
 /// How often producers without a connection or a ready set are polled. No cheap query shows that they have recovered if
 /// others have failed meanwhile.
-const UNREADY_POLL_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const UNREADY_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of unready producers that are polled at a time, unless the group is waiting for their sets.
 const MAX_UNREADY_PER_POLL: usize = 50;
 /// A metric set becomes ready at an updater tick, and is polled this much later.
@@ -47,7 +47,7 @@ const MAX_ENTRIES_PER_BATCH: usize = 5_000;
 const MAX_ENTRIES_IN_FULL: usize = 60_000;
 /// The pause after a response, per producer or set in it. A daemon needs a few microseconds to report an entry, and has
 /// other work.
-const COOLDOWN_PER_ENTRY: Duration = Duration::from_micros(20);
+pub(super) const COOLDOWN_PER_ENTRY: Duration = Duration::from_micros(20);
 
 impl Reconciler {
     /// Queries a daemon that needs no change for what maestro is waiting for: its sets, its command counter, or the
@@ -175,7 +175,7 @@ impl Reconciler {
         outcome.requeue_by(self.poller.next_fetch_poll_at);
     }
 
-    fn add_query(&self, scope: Scope, outcome: &mut ReconcileOutcome) {
+    pub(super) fn add_query(&self, scope: Scope, outcome: &mut ReconcileOutcome) {
         let query =
             || ApplyRequest { session: self.session, changes: Arc::default(), scope: Scope::default(), within: None };
         outcome.order.get_or_insert_with(query).scope.include(scope);

@@ -80,6 +80,7 @@ impl Reconciler {
         outcome.requeue_by(self.boosts.next_deadline(now.mono));
 
         let (mut config, withheld) = self.desired_state(site, schedule, &assignment, suspected_policies, outcome, now);
+        self.follow_lists(site, context.lists, &mut config, is_paused, outcome, now);
         self.match_listeners(site, context.open_listeners, &mut config, outcome, now);
         self.review_record(&config, outcome, now);
         self.sampling.set_plugins(samplers(&config, &self.observed, self.numbering), now.mono);
@@ -158,6 +159,7 @@ impl Reconciler {
             self.poll_boosts(outcome, now);
         }
         self.poll_last_fetches(to_query, outcome, now.mono);
+        self.poll_bindings(outcome, now.mono);
     }
 
     /// Marks a request as in flight, and returns it with this cluster's prefix, if any, added to the object names.

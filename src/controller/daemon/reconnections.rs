@@ -29,9 +29,15 @@ enum Stage {
     /// The producer is being stopped. The assignment then starts it again. If it `lacks_sets`, a ready one shows that
     /// the connection works after all.
     Stopping { lacks_sets: bool },
+    /// Like `Stopping`, for a storage policy that needs a new lookup ([`super::bindings`]).
+    StoppingForLookup,
 }
 
 impl Stage {
+    fn is_stopping(self) -> bool {
+        !matches!(self, Stage::Checking { .. })
+    }
+
     /// Returns the next stage, or `None` if nothing is left to do. `found` is `None` if the producer does not exist.
     fn next(self, found: Option<&ObservedProducer>, is_assigned: bool, polled_since: MonoTime) -> Option<Stage> {
         match self {
@@ -44,7 +50,7 @@ impl Stage {
                 _ => None,
             },
             Stage::Stopping { lacks_sets: true } if found?.ready_sets().next().is_some() => None,
-            Stage::Stopping { .. } => {
+            Stage::Stopping { .. } | Stage::StoppingForLookup => {
                 let state = found?.state;
                 (state.is_started() || state == ProducerState::Stopping).then_some(self)
             }
@@ -74,8 +80,24 @@ impl Reconnections {
         self.pending.insert(producer, Stage::Stopping { lacks_sets });
     }
 
+    pub(super) fn restart_for_lookup(&mut self, producer: Name) {
+        self.pending
+            .entry(producer)
+            .and_modify(|stage| *stage = Stage::Stopping { lacks_sets: false })
+            .or_insert(Stage::StoppingForLookup);
+    }
+
+    /// Withdraws the restarts for lookups that are no longer needed, unless the stop has begun. Returns whether there
+    /// were any.
+    pub(super) fn retain_lookups(&mut self, is_needed: impl Fn(&Name) -> bool, observed: &Observation) -> bool {
+        let count = self.pending.len();
+        let is_connected = |name: &Name| observed.producers.get(name).is_some_and(|found| found.state.is_started());
+        self.pending.retain(|name, stage| *stage != Stage::StoppingForLookup || is_needed(name) || !is_connected(name));
+        self.pending.len() < count
+    }
+
     pub(super) fn is_restarting(&self, producer: &Name) -> bool {
-        matches!(self.pending.get(producer), Some(Stage::Stopping { .. }))
+        self.pending.get(producer).is_some_and(|stage| stage.is_stopping())
     }
 
     /// Returns the producers whose state must be polled.
@@ -89,7 +111,7 @@ impl Reconnections {
 
     /// Returns the assignment with the producers that are being restarted marked as stopped.
     pub(super) fn apply_to(&self, assignment: &Arc<Assignment>) -> Arc<Assignment> {
-        let stopping = self.pending.iter().filter(|(_, stage)| matches!(stage, Stage::Stopping { .. }));
+        let stopping = self.pending.iter().filter(|(_, stage)| stage.is_stopping());
         let stopping: BTreeSet<&Name> = stopping.map(|(producer, _)| producer).collect();
         if stopping.is_empty() {
             return Arc::clone(assignment);
@@ -108,7 +130,7 @@ impl Reconnections {
         self.pending.retain(|name, stage| {
             let Some(next) = stage.next(observed.producers.get(name), assignment.started.contains(name), polled_since)
             else {
-                has_stopped |= matches!(stage, Stage::Stopping { .. });
+                has_stopped |= stage.is_stopping();
                 return false;
             };
             *stage = next;

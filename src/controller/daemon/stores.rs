@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Reconciler;
+use super::bindings::Bindings;
 use super::known_policies::KnownPolicies;
 use crate::config::model::{PolicyFilter, StoragePolicy};
 use crate::controller::facts::copies::Columns;
@@ -16,6 +17,7 @@ use crate::ldmsd::{Attribute, PluginLibrary, PluginProperty, Verb};
 use crate::report::catalog::storage::{
     StoragePolicyCrashes, StoreChangeBlocked, StoreLocked, SuspectedPolicies, Suspicion,
 };
+use crate::report::status::DerivedContainer;
 use crate::util::{MonoTime, Name};
 
 /// A locked container blocks ldmsd at the first row. That is noticed within two update intervals plus this margin.
@@ -28,6 +30,10 @@ pub(super) struct StoreState {
     /// The digest that each storage policy accepts. ldmsd keeps it for the life of the policy, and does not report it.
     pub(super) first_digests: BTreeMap<Name, u64>,
     pub(super) known: KnownPolicies,
+    /// The size of the samples in each CSV file, like `columns`.
+    pub(super) row_bytes: BTreeMap<String, u64>,
+    /// Boxed, because nearly all daemons store nothing.
+    pub(super) bindings: Option<Box<Bindings>>,
     /// The last batch of changes, if it stopped a storage policy and the daemon did not respond to it.
     unanswered: Option<Arc<[Change]>>,
     /// Until when an unresponsive daemon suggests that a container is locked.
@@ -49,7 +55,12 @@ impl Reconciler {
     }
 
     pub(in crate::controller) fn set_columns(&mut self, columns: Columns) {
+        self.stores.row_bytes.retain(|table, _| columns.contains_key(table));
         self.stores.columns = columns;
+    }
+
+    pub(in crate::controller) fn set_containers(&mut self, containers: Vec<DerivedContainer>) {
+        self.view.containers = containers;
     }
 
     pub(in crate::controller) fn first_digest(&self, policy: &Name) -> Option<u64> {
@@ -97,7 +108,7 @@ impl Reconciler {
 
     /// Records which of the configured policies are not running. Returns whether that has changed.
     ///
-    /// A policy does not count if its predecessor keeps storing, or if maestro may not start it because of a pause.
+    /// A policy does not count if its predecessor or a derived policy stores, or if maestro may not start it because of a pause.
     pub(super) fn update_idle_policies(
         &mut self,
         site: &IndexedCluster,
@@ -112,6 +123,7 @@ impl Reconciler {
         let idle = configured.filter(|policy| {
             self.observed.policies.get(*policy).is_none_or(|found| !found.running)
                 && !has_predecessor(policy)
+                && !self.bindings().is_some_and(|bindings| bindings.replaces(policy))
                 && (!is_paused || self.view.idle_policies.contains_key(*policy))
         });
         let idle = idle.map(|policy| (policy.clone(), self.view.idle_policies.get(policy).copied().unwrap_or(now)));

@@ -4,18 +4,10 @@
 use std::collections::BTreeSet;
 
 use super::StoreFault;
+use crate::controller::facts::metric_lists::Shape;
 use crate::ldmsd::decomposition::{Needs, Rules};
 use crate::report::catalog::metric_sets::BlindSpot;
 use crate::report::catalog::storage::MetricDifference;
-
-/// The properties of a set's metrics that a sampler's directory reports.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Shape {
-    pub digest: u64,
-    /// Instances of earlier releases do not publish this number, or the next.
-    pub count: Option<u32>,
-    pub row_bytes: Option<u64>,
-}
 
 /// The requirement that a metric set must meet for a running storage policy to store it.
 #[derive(Debug, Clone, Copy)]

@@ -5,6 +5,7 @@
 
 mod alerts;
 mod comparison;
+mod derived_containers;
 mod file_columns;
 mod hidden_sets;
 mod missed_fetches;
@@ -46,6 +47,7 @@ use crate::controller::state::{ClusterState, Connection};
 use crate::ldmsd::codec::MetricList;
 use crate::ldmsd::status::FetchStats;
 use crate::ldmsd::{Observation, StoreStatistics};
+use crate::report::status::DerivedContainer;
 use crate::report::{ClusterEvent, ConditionId, Endings};
 use crate::util::time::{earlier, times};
 use crate::util::{MonoTime, Name, Now};
@@ -150,6 +152,8 @@ pub(in crate::controller) struct Evaluation {
     pub(in crate::controller) groups_to_replan: BTreeSet<Name>,
     /// The columns to record for each aggregator that has begun or ceased to write to a table.
     pub(in crate::controller) changed_columns: Vec<(Name, Columns)>,
+    /// The derived containers of each storing aggregator.
+    pub(in crate::controller) containers: Vec<(Name, Vec<DerivedContainer>)>,
     /// The storage policies of each aggregator that refuse all current metrics.
     pub(in crate::controller) refusing_policies: Vec<(Name, BTreeMap<Name, RefusedSets>)>,
 }
@@ -229,6 +233,11 @@ impl ArrivalMonitor {
     pub(in crate::controller) fn on_metrics_read(&mut self, list: MetricList, now: MonoTime) {
         self.policy_facts.on_metrics_read(list);
         self.request_survey(now);
+    }
+
+    /// Returns the names of the metrics that have been read, by digest.
+    pub(in crate::controller) fn metric_names(&self) -> &BTreeMap<u64, Vec<String>> {
+        &self.policy_facts.metric_names
     }
 
     /// Brings the next survey forward to `time`, or to as soon after it as the number of sets allows.
@@ -381,6 +390,7 @@ impl ArrivalMonitor {
         events.extend(self.unstored_samples.update(state, &arrived, recovered_at, self.unseen_until, now));
         let groups_to_replan = self.replace_limits(state, limits);
         self.last_evaluated_at = now.mono;
+        let containers = derived_containers::find(state, &arrived, &mut events);
         let arrived = arrived.into_iter().map(|(group, sets)| (group.clone(), sets)).collect();
         Evaluation {
             alerts_changed,
@@ -392,6 +402,7 @@ impl ArrivalMonitor {
             stuck,
             groups_to_replan,
             changed_columns,
+            containers,
             refusing_policies,
         }
     }

@@ -7,11 +7,10 @@
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-use sha2::{Digest, Sha256};
-
 use super::{Arrived, Intake, Level};
 use crate::config::model::{PolicyFilter, StoragePolicy};
-use crate::controller::facts::copies::{Columns, SetCopies, SetCopy};
+use crate::controller::facts::copies::{Columns, SetCopies, SetCopy, digest_of_names};
+use crate::desired::Suffix;
 use crate::ldmsd::PluginProperty;
 use crate::util::Name;
 
@@ -38,16 +37,27 @@ pub(crate) fn current_columns(
                 intakes.iter().find(|intake| intake.aggregator == *aggregator && intake.policy == policy.name)?;
             let refused = intake.kinds.iter().filter(|kind| kind.acceptance.is_refused());
             let refused: HashSet<&Arc<str>> = refused.flat_map(|kind| &kind.sets).collect();
-            let taken =
-                row_digests(level, copies, policy, arrived).into_iter().filter(|(set, ..)| !refused.contains(set));
+            let taken = row_digests(level, aggregator, copies, policy, arrived)
+                .into_iter()
+                .filter(|(set, ..)| !refused.contains(set));
             let mut digests = taken.map(|(_, _, digest)| digest);
             digests.next().filter(|first| digests.all(|digest| digest == *first))
         })?;
         Some((table, digest))
     };
     let mut columns: Columns = level.group.stores.values().filter_map(columns_of).collect();
-    if recorded.len() <= columns.len() + MAX_UNCONFIGURED_TABLES {
-        columns.extend(recorded);
+    let tables = level.group.stores.values().filter_map(|policy| level.cluster.table_of(aggregator, policy));
+    let configured: HashSet<String> = tables.collect();
+    let is_in_use = |table: &str| {
+        let derived =
+            table.rsplit_once('/').and_then(|(container, schema)| Some((Suffix::split(container)?.0, schema)));
+        configured.contains(table)
+            || derived.is_some_and(|(origin, schema)| configured.contains(&format!("{origin}/{schema}")))
+    };
+    let (in_use, others): (Columns, Columns) = recorded.into_iter().partition(|(table, _)| is_in_use(table));
+    columns.extend(in_use);
+    if others.len() <= MAX_UNCONFIGURED_TABLES {
+        columns.extend(others);
     }
     columns
 }
@@ -63,7 +73,7 @@ pub(super) fn mismatched_sets<'c>(
     let recorded = fixed_column_table(level, aggregator, policy)
         .and_then(|table| level.columns.get(aggregator)?.get(&table).copied());
     let Some(recorded) = recorded else { return Vec::new() };
-    let sets = row_digests(level, copies, policy, arrived).into_iter();
+    let sets = row_digests(level, aggregator, copies, policy, arrived).into_iter();
     sets.filter(|(_, _, digest)| *digest != recorded).map(|(set, copy, _)| (set, copy)).collect()
 }
 
@@ -73,13 +83,13 @@ fn fixed_column_table(level: &Level<'_>, aggregator: &Name, policy: &StoragePoli
     if !plugin.library().has(PluginProperty::KeepsColumns) || policy.decomposition.is_some() {
         return None;
     }
-    let table = [plugin.data_path()?, policy.container.as_deref()?, policy.schema.as_deref()?].join("/");
-    Some(level.cluster.daemons.get(aggregator)?.expand(&table))
+    level.cluster.table_of(aggregator, policy)
 }
 
 /// Returns the sets that a policy stores, each with a digest of the columns of its rows, where that is known.
 fn row_digests<'c>(
     level: &Level<'_>,
+    aggregator: &Name,
     copies: &'c SetCopies,
     policy: &StoragePolicy,
     arrived: &BTreeMap<Arc<str>, Arrived>,
@@ -89,11 +99,6 @@ fn row_digests<'c>(
     let digest_of = |set: &Arc<str>, schema| {
         selected.or_else(|| Some((level.shape)(&arrived.get(set)?.sampler, set, schema)?.digest))
     };
-    let sets = copies.all().filter(|(_, copy)| copy.is_ready && filter.matches(&copy.schema, &copy.producer));
+    let sets = copies.ready_matching(&filter).filter(|(set, _)| !level.has_derived_policy(aggregator, policy, set));
     sets.filter_map(|(set, copy)| Some((set, copy, digest_of(set, &copy.schema)?))).collect()
-}
-
-/// The digest goes into the checkpoint, so it must be the same in every release.
-fn digest_of_names(metrics: &[String]) -> u64 {
-    Sha256::digest(metrics.join(",")).into_iter().take(8).fold(0, |digest, byte| digest << 8 | u64::from(byte))
 }

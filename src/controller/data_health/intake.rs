@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use super::acceptance::{Acceptance, Shape};
+use super::acceptance::Acceptance;
+use crate::controller::facts::metric_lists::Shape;
 use crate::util::Name;
 
 /// The metric sets that arrive for one storage policy on one aggregator.

@@ -5,10 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Cause;
-use super::acceptance::{Demand, Shape};
-use crate::config::model::{AggregatorGroup, Cluster, Routes, SetCoverage, Ticks};
+use super::acceptance::Demand;
+use crate::config::model::{AggregatorGroup, Cluster, Routes, SetCoverage, StoragePolicy, Ticks};
+use crate::controller::daemon::Followed;
 use crate::controller::facts::copies::Columns;
 use crate::controller::facts::copies::{SetCopies, SetCopy};
+use crate::controller::facts::metric_lists::Shape;
 use crate::controller::facts::update_schedule::Due;
 use crate::ldmsd::observation::ObservedUpdater;
 use crate::report::catalog::storage::MetricDifference;
@@ -53,9 +55,21 @@ pub(crate) struct Level<'a> {
     pub size_bytes: &'a dyn Fn(&Name, &str, &str) -> Option<u64>,
     /// The recorded columns of each aggregator's tables.
     pub columns: BTreeMap<&'a Name, &'a Columns>,
+    /// The policies whose lists of metrics maestro follows, by aggregator and name.
+    pub(in crate::controller) followed: BTreeMap<(&'a Name, &'a Name), &'a Followed>,
 }
 
 impl Level<'_> {
+    /// Returns whether a derived policy stores a set in place of the configured one.
+    pub(super) fn has_derived_policy(&self, aggregator: &Name, policy: &StoragePolicy, set: &str) -> bool {
+        self.followed.get(&(aggregator, &policy.name)).is_some_and(|followed| followed.policy_for(set).is_some())
+    }
+
+    /// Returns whether a policy would get a derived one for sets with other metrics.
+    pub(super) fn can_bind(&self, aggregator: &Name, policy: &Name) -> bool {
+        self.followed.get(&(aggregator, policy)).is_some_and(|followed| followed.can_bind)
+    }
+
     /// Returns the longest wait for the lookup or the fetch of a set; `None` if that depends on the set's values.
     pub(super) fn due_within(&self, set: &str, copy: &SetCopy) -> Option<Duration> {
         (self.due)(set, copy).map_or(Some(Duration::ZERO), |due| due.within)

@@ -32,7 +32,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub(crate) use acceptance::{Acceptance, Demand, ListOrigin, Shape};
+pub(crate) use acceptance::{Acceptance, Demand, ListOrigin};
 pub(crate) use cause::Cause;
 pub(crate) use cause::StoreFault;
 pub(crate) use columns::current_columns;

@@ -1,6 +1,7 @@
 //! Finds the storage policies that would refuse the metric sets of their group after a move.
 //!
-//! A policy keeps the metrics of its first set while its aggregator is drained. The check of stored sets does not fit,
+//! A policy keeps the metrics of its first set while its aggregator is drained, and not every store can have derived
+//! policies. The check of stored sets does not fit,
 //! because it judges only the sets that an aggregator has.
 
 use std::collections::BTreeMap;
@@ -17,7 +18,9 @@ pub(in crate::controller) fn mismatched_spares(level: &Level<'_>, intakes: &[Int
         let Some(demand @ Demand::FirstSet { .. }) = level.demands.get(&(&spare.aggregator, &spare.policy)) else {
             return false;
         };
-        kinds_of(intakes, &spare.policy).any(|kind| !kind.acceptance.is_refused() && refuses(level, *demand, kind))
+        !level.can_bind(&spare.aggregator, &spare.policy)
+            && kinds_of(intakes, &spare.policy)
+                .any(|kind| !kind.acceptance.is_refused() && refuses(level, *demand, kind))
     };
     let finding = |spare: &Intake| {
         let policy = spare.policy.clone();
@@ -35,7 +38,7 @@ pub(in crate::controller) fn refusing_policies(
     aggregator: &Name,
 ) -> BTreeMap<Name, RefusedSets> {
     let refused_sets = |policy: &Name| {
-        let demand = level.demands.get(&(aggregator, policy))?;
+        let demand = level.demands.get(&(aggregator, policy)).filter(|_| !level.can_bind(aggregator, policy))?;
         let mut holders =
             intakes.iter().filter(|intake| intake.policy == *policy && !intake.kinds.is_empty()).peekable();
         if holders.peek().is_none() {

@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
-use super::acceptance::{Acceptance, Shape};
+use super::acceptance::Acceptance;
 use super::columns::mismatched_sets;
 use super::intake::{Intake, SetKind};
 use super::{Arrived, Cause, Level, Missing, StoreFault};
 use crate::config::model::{PolicyFilter, StoragePolicy};
 use crate::controller::facts::copies::{SetCopies, SetCopy};
+use crate::controller::facts::metric_lists::Shape;
 use crate::controller::facts::sender_progress::SenderProgress;
 use crate::controller::facts::store_progress::StoreProgress;
 use crate::controller::facts::update_schedule::Due;
@@ -26,6 +27,7 @@ pub(super) fn find_unstored_sets(
             let check = PolicyCheck { level, aggregator, copies, policy, arrived };
             let kinds = check.kinds();
             missing.extend(check.unstored_sets(&kinds));
+            missing.extend(check.unstored_by_derived());
             intakes.push(Intake { aggregator: aggregator.clone(), policy: policy.name.clone(), kinds });
         }
     }
@@ -48,7 +50,7 @@ impl PolicyCheck<'_> {
         let Some(demand) = level.demands.get(&(self.aggregator, &policy.name)).copied() else { return Vec::new() };
         let filter = PolicyFilter::new(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers);
         let mut sets_by_shape: BTreeMap<Shape, Vec<Arc<str>>> = BTreeMap::new();
-        for (set, copy) in self.copies.ready_matching(&filter) {
+        for (set, copy) in self.own_sets(&filter) {
             if let Some(shape) =
                 self.arrived.get(set).and_then(|arrived| (level.shape)(&arrived.sampler, set, &copy.schema))
             {
@@ -57,6 +59,29 @@ impl PolicyCheck<'_> {
         }
         let judge = |shape: Shape| demand.judge(shape, level.metric_names.get(&shape.digest).map(Vec::as_slice));
         sets_by_shape.into_iter().map(|(shape, sets)| SetKind { shape, acceptance: judge(shape), sets }).collect()
+    }
+
+    /// Returns the ready sets that match the policy, and have no derived policy.
+    fn own_sets(&self, filter: &PolicyFilter<'_>) -> impl Iterator<Item = (&Arc<str>, &SetCopy)> {
+        let sets = self.copies.ready_matching(filter);
+        sets.filter(|(set, _)| !self.level.has_derived_policy(self.aggregator, self.policy, set))
+    }
+
+    /// Returns the sets that the derived policies do not store. Without the configured policy, so are all other sets.
+    fn unstored_by_derived(&self) -> Vec<Missing> {
+        let key = (self.aggregator, &self.policy.name);
+        let Some(followed) = self.level.followed.get(&key).filter(|own| !own.derived.is_empty()) else {
+            return Vec::new();
+        };
+        let progress = followed.derived.keys().filter_map(|name| self.copies.store_progress.get(name));
+        let mut missing: Vec<Missing> = progress.flat_map(|progress| self.observed_faults(progress)).collect();
+        if !self.level.demands.contains_key(&key) {
+            let filter = PolicyFilter::new(self.policy.schema.as_deref(), None, &self.policy.producers);
+            missing.extend(
+                self.own_sets(&filter).filter_map(|(set, copy)| self.missing(set, copy, StoreFault::OtherMetrics)),
+            );
+        }
+        missing
     }
 
     /// Returns the sets that the policy refuses, and those that the aggregator reports as not stored.

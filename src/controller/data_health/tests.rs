@@ -10,6 +10,7 @@ use crate::agent::Collected;
 use crate::config::model::{Cluster, MatchField, Relations, Routes, SetMatch, Ticks};
 use crate::config::parse;
 use crate::controller::facts::copies::SetCopies;
+use crate::controller::facts::metric_lists::Shape;
 use crate::controller::facts::update_schedule::Due;
 use crate::ldmsd::Observation;
 use crate::ldmsd::status::{CollectedSet, PolicyStats, SetMemory, SetState, StoredSet};
@@ -111,6 +112,7 @@ impl Fixture {
                 follows_unknown_hint: &|_, _| false,
                 sampling_interval: &|_, _, _| Some(SECOND),
                 has_lists: &|_| true,
+                followed: BTreeMap::new(),
                 shape: &|sampler, set, _| Some(Shape { digest: metrics_digest(sampler, set)?, ..Shape::default() }),
                 size_bytes: &|_, _, _| None,
                 foreign_updaters: Vec::new(),
@@ -193,7 +195,7 @@ fn store_problems(stored_of_others: impl Fn(u64) -> Option<StoredSet>) -> Vec<Mi
         let stored = PolicyStats { samples: 0, sets: Some(stored_sets.collect()) };
         let now = copies.polled_at.unwrap() + SECOND;
         copies.record(Collected { sets, ..Collected::default() }, now);
-        copies.record_stored(&policies, &[("meminfo".into(), stored)].into());
+        copies.record_stored(&policies, &[("meminfo".into(), stored)].into(), |_, _| true);
     }
     fixture.problems()
 }
@@ -233,7 +235,7 @@ fn dropped_set_with_lists_is_reported_for_its_whole_schema() {
 fn differing_metrics_predict_unstored_sets_if_the_daemon_reports_no_progress() {
     let mut fixture = Fixture::replay("good");
     for copies in fixture.copies.values_mut() {
-        copies.record_stored(&BTreeMap::new(), &BTreeMap::new());
+        copies.record_stored(&BTreeMap::new(), &BTreeMap::new(), |_, _| true);
     }
     let problems_if_different = |samplers: &[&str]| {
         fixture.problems_with_metrics(&|sampler, _| Some(u64::from(samplers.contains(&sampler.as_str()))))

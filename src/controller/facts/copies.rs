@@ -8,6 +8,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use sha2::{Digest, Sha256};
+
 use super::sender_progress::SenderProgress;
 use super::store_progress::StoreProgress;
 use crate::agent::Collected;
@@ -24,6 +26,13 @@ const LATE_MARGIN: Duration = Duration::from_secs(5);
 
 /// A digest of the columns of each table that an aggregator writes to, by `PATH/CONTAINER/SCHEMA`.
 pub(crate) type Columns = BTreeMap<String, u64>;
+
+/// Returns a digest for [`Columns`] of which only the names are known.
+///
+/// It goes into the checkpoint, so it must be the same in every release.
+pub(crate) fn digest_of_names(metrics: &[String]) -> u64 {
+    Sha256::digest(metrics.join(",")).into_iter().take(8).fold(0, |digest, byte| digest << 8 | u64::from(byte))
+}
 
 /// A fetch is stuck if this many consecutive polls find it in progress. The copy then receives no more samples.
 const SET_STUCK_AFTER_POLLS: u32 = 3;
@@ -270,6 +279,7 @@ impl SetCopies {
         &mut self,
         policies: &BTreeMap<Name, ObservedPolicy>,
         stored: &BTreeMap<Name, PolicyStats>,
+        is_meant_for: impl Fn(&Name, &str) -> bool,
     ) {
         let mut previous_by_policy = std::mem::take(&mut self.store_progress);
         self.reports_progress_per_set = stored.values().any(|stored| stored.sets.is_some());
@@ -278,7 +288,7 @@ impl SetCopies {
             let previous = previous_by_policy.remove(&policy.name).unwrap_or_default();
             let stored_by_policy = stored.get(&policy.name);
             let mut progress_by_set = HashMap::new();
-            for (set, copy) in self.ready_matching(&filter) {
+            for (set, copy) in self.ready_matching(&filter).filter(|(set, _)| is_meant_for(&policy.name, set)) {
                 let stored_set = stored_by_policy.and_then(|stored| stored_of_set(stored, set));
                 let progress = StoreProgress::after_poll(previous.get(set), stored_set, copy.sampled_at);
                 progress_by_set.insert(Arc::clone(set), progress);

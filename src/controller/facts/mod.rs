@@ -6,6 +6,7 @@
 //! | [`view`] | The part of a daemon's state on which decisions about others depend |
 //! | [`contact`] | Answers whether a daemon responds |
 //! | [`sampler_report`] | The metric sets and the plugins of a sampler |
+//! | [`metric_lists`] | The lists of metrics that the samplers have under each schema |
 //! | [`copies`], [`store_progress`], [`sender_progress`] | Track the metric sets that an aggregator holds and stores |
 //! | [`subscriptions`] | Picks what the subscriptions of an aggregator have received |
 //! | [`drains`] | Holds the drains and pauses |
@@ -20,6 +21,7 @@ pub(super) mod contact;
 pub(super) mod copies;
 pub(super) mod drains;
 pub(super) mod finding;
+pub(super) mod metric_lists;
 pub(super) mod refusing_policies;
 pub(super) mod responsiveness;
 pub(super) mod sampler_report;

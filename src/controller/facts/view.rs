@@ -14,7 +14,7 @@ use crate::controller::facts::refusing_policies::RefusingPolicies;
 use crate::ldmsd::{Observation, StoreStatistics};
 use crate::placement::{Load, Weight};
 use crate::report::DownReason;
-use crate::report::status::Subscribed;
+use crate::report::status::{DerivedContainer, Subscribed};
 use crate::util::time::timestamp;
 use crate::util::{MonoTime, Name, NameSet, WallTime};
 
@@ -51,6 +51,8 @@ pub(in crate::controller) struct DaemonView {
     pub(in crate::controller) producers: BTreeMap<Name, ProducerView>,
     /// The message counts of the subscriptions at the last survey, for the status. No decision depends on it.
     pub(in crate::controller) subscriptions: Vec<Subscribed>,
+    /// The derived containers at the last survey, for the status.
+    pub(in crate::controller) containers: Vec<DerivedContainer>,
 }
 
 impl DaemonView {

@@ -82,6 +82,17 @@ pub(in crate::controller) fn at_reconnection(
     at_disconnection(state, daemon, since, now)
 }
 
+/// Returns the answer for the sets of `source`, if `aggregator` is told now to reconnect to it.
+pub(in crate::controller) fn at_restart(
+    state: &ClusterState,
+    aggregator: &Name,
+    source: &Name,
+    now: Now,
+) -> Option<WallTime> {
+    settled_path(state, aggregator, now)?;
+    at_reconnection(state, source, now.mono, now)
+}
+
 /// Returns the answer for an aggregator from which the downstream level was told at `since` to disconnect.
 fn at_disconnection(state: &ClusterState, aggregator: &Name, since: MonoTime, now: Now) -> Option<WallTime> {
     let downstream = state.downstream_connections(aggregator);

@@ -114,6 +114,7 @@ impl GroupPlanner {
         };
         let load = balancer::load_of(context, self.state.owned_by(name));
         let to_status = |(age, producer): (Duration, &Name)| Newest { producer: producer.clone(), age_ms: millis(age) };
+        let containers = context.views.up(name).into_iter().flat_map(|view| &view.containers);
         Aggregator {
             name: name.clone(),
             state,
@@ -129,6 +130,7 @@ impl GroupPlanner {
                 &context.group.subscriptions,
                 context.views.up(name).filter(|view| !view.is_silent()),
             ),
+            containers: containers.filter(|container| !container.nodes.is_empty()).cloned().collect(),
         }
     }
 

@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::controller::facts::sampler_report::{Profile, SamplerReport};
+use crate::controller::facts::metric_lists::{MetricLists, Shape};
+use crate::controller::facts::sampler_report::{Profile, SamplerReport, SetReport};
 use crate::controller::instances::bulletin::{Bulletin, Cohort};
 use crate::util::{MonoTime, Name};
 
@@ -30,6 +31,8 @@ pub(in crate::controller) struct ReportTable {
     /// The number of cohorts in which each kind is published, by ID.
     published: BTreeMap<u64, usize>,
     next_publication: MonoTime,
+    /// Covers the report that [`Self::get`] returns for each daemon.
+    lists: MetricLists,
 }
 
 #[derive(Debug)]
@@ -43,13 +46,36 @@ impl ReportTable {
         self.own.get(daemon).or_else(|| self.remote.get(daemon))
     }
 
+    pub(in crate::controller) fn lists(&self) -> &MetricLists {
+        &self.lists
+    }
+
+    pub(in crate::controller) fn take_changed_lists(&mut self) -> bool {
+        self.lists.take_changed()
+    }
+
+    /// Returns the shape of a set whose sampler is up.
+    pub(in crate::controller) fn shape_of(&self, schema: &str, set: &str) -> Option<Shape> {
+        let remote = self.remote.iter().filter(|(daemon, _)| !self.own.contains_key(*daemon));
+        self.lists.shape_of(schema, set, self.own.iter().chain(remote).map(|(_, report)| report))
+    }
+
+    /// Indexes the report of a daemon in place of the one that it had `before`.
+    fn reindex(&mut self, daemon: &Name, before: Option<&SamplerReport>) {
+        self.lists.replace(before, self.own.get(daemon).or_else(|| self.remote.get(daemon)));
+    }
+
     /// Stores the report of a daemon of this maestro instance. Returns whether it has changed.
     pub(in crate::controller) fn set_own(&mut self, daemon: &Name, mut report: SamplerReport) -> bool {
         if self.own.get(daemon) == Some(&report) {
             return false;
         }
-        self.remove_own(daemon);
-        self.remote.remove(daemon);
+        let before = self.remove_own(daemon).or(self.remote.remove(daemon));
+        let is_new = |set: &SetReport| Shape::of_report(set).is_some_and(|own| self.lists.is_news(&set.schema, own));
+        // A store must learn of another list of metrics before its first row, which can follow within a second.
+        if report.is_up() && report.profile.all_sets().any(is_new) {
+            self.next_publication = MonoTime::ORIGIN;
+        }
         if let Some((shared, _)) = self.kinds.get_key_value(&report.profile) {
             report.profile = Arc::clone(shared);
         }
@@ -60,18 +86,25 @@ impl ReportTable {
         kind.daemons.insert(daemon.clone());
         self.changed.insert(kind.id);
         self.own.insert(daemon.clone(), report);
+        self.reindex(daemon, before.as_ref());
         true
     }
 
     /// Stores the report that another maestro instance has published. Returns whether it has changed.
     pub(in crate::controller) fn set_remote(&mut self, daemon: &Name, report: SamplerReport) -> bool {
-        self.remote.insert(daemon.clone(), report.clone()) != Some(report)
+        let before = self.remote.insert(daemon.clone(), report.clone());
+        let has_changed = before != Some(report);
+        if has_changed && !self.own.contains_key(daemon) {
+            self.reindex(daemon, before.as_ref());
+        }
+        has_changed
     }
 
     /// Stops publishing a daemon. Its last report stands until another maestro instance has published one.
     pub(in crate::controller) fn release(&mut self, daemon: &Name) {
         if let Some(report) = self.remove_own(daemon) {
-            self.remote.entry(daemon.clone()).or_insert(report);
+            self.remote.entry(daemon.clone()).or_insert_with(|| report.clone());
+            self.reindex(daemon, Some(&report));
         }
     }
 
@@ -87,12 +120,17 @@ impl ReportTable {
     }
 
     pub(in crate::controller) fn forget(&mut self, daemon: &Name) {
-        self.remove_own(daemon);
-        self.remote.remove(daemon);
+        let before = self.remove_own(daemon).or(self.remote.remove(daemon));
+        self.reindex(daemon, before.as_ref());
     }
 
     pub(in crate::controller) fn retain_remote(&mut self, is_configured: impl Fn(&Name) -> bool) {
-        self.remote.retain(|daemon, _| is_configured(daemon));
+        let removed: Vec<_> = self.remote.extract_if(.., |daemon, _| !is_configured(daemon)).collect();
+        for (daemon, before) in removed {
+            if !self.own.contains_key(&daemon) {
+                self.reindex(&daemon, Some(&before));
+            }
+        }
     }
 
     /// Returns the profiles of the daemons that are up. A profile may occur more than once.

@@ -21,7 +21,7 @@ use std::time::Duration;
 use self::exit::{Exit, PolicyStarts, Timing, schema_of, trial_end};
 use self::policy_search::PolicySearch;
 use crate::controller::state::ClusterState;
-use crate::desired::{Change, Subject};
+use crate::desired::{Change, IndexedCluster, Subject};
 use crate::ldmsd::{Command, Verb};
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::failover::CrashLoop;
@@ -67,7 +67,13 @@ impl CrashHistory {
 }
 
 impl CrashLoops {
-    pub(in crate::controller) fn on_changes_sent(&mut self, daemon: &Name, changes: &[Change], now: MonoTime) {
+    pub(in crate::controller) fn on_changes_sent(
+        &mut self,
+        site: &IndexedCluster,
+        daemon: &Name,
+        changes: &[Change],
+        now: MonoTime,
+    ) {
         let Some(last_step) = changes.last().and_then(|change| change.steps.last()) else { return };
         let history = self.histories.entry(daemon.clone()).or_default();
         let first_command_at = *history.first_command_at.get_or_insert(now);
@@ -76,8 +82,9 @@ impl CrashLoops {
         }
         for change in changes {
             let Subject::StoragePolicy(policy) = &change.subject else { continue };
+            let configured = site.configured_policy(daemon, policy);
             if change.sends(Verb::StrgpStart) {
-                history.policy_starts.insert(policy.clone(), now);
+                history.policy_starts.insert(configured, now);
             } else {
                 history.policy_starts.remove(policy);
             }
@@ -232,7 +239,7 @@ mod tests {
         let daemon = name("a-1");
         let changes = [Change::visible(Subject::Plugin(name("csv")), vec![Command::new(Verb::Load).into()])];
         [100, 200, 300, 400].map(|start| {
-            backoff.on_changes_sent(&daemon, &changes, at(start).mono);
+            backoff.on_changes_sent(&state.site, &daemon, &changes, at(start).mono);
             backoff.on_down(&state, &daemon, at(start + uptime).mono, at(start + uptime));
             let event = backoff.on_up(&state, &daemon, true, at(start + uptime).mono);
             event.is_some_and(|event| event.code == CrashLoop::CODE)

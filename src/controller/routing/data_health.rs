@@ -130,6 +130,11 @@ impl Controller {
                 self.checkpoint.record_daemon(&self.state.site, &self.state.daemons, &aggregator, Activity::Busy);
             }
         }
+        for (aggregator, containers) in evaluation.containers {
+            if let Some(reconciler) = self.state.daemons.get_mut(&aggregator) {
+                reconciler.set_containers(containers);
+            }
+        }
         for (aggregator, policies) in evaluation.refusing_policies {
             if self
                 .state

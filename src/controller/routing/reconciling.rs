@@ -2,20 +2,26 @@
 
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use tracing::debug;
 
 use crate::agent::Message;
-use crate::controller::daemon::{GatedChanges, Reason, ReconcileContext, ReconcileOutcome, Span, Wait};
-use crate::controller::first_fetch::boosting;
+use crate::controller::daemon::{GatedChanges, ListContext, Reason, ReconcileContext, ReconcileOutcome, Span, Wait};
+use crate::controller::first_fetch::{boosting, served_ticks};
 use crate::controller::group::StopObstacle;
-use crate::controller::group::plan::Deletion;
+use crate::controller::group::plan::{Deletion, MovePhase};
 use crate::controller::planning::{plan_context, scheduler, set_weights};
 use crate::controller::repairs::{advertisements, boost_guard, connection_repair};
 use crate::controller::reporting::conditions::Location;
+use crate::controller::state::Connection;
 use crate::controller::{Action, Controller};
 use crate::desired::Subject;
+use crate::report::Moving;
 use crate::util::{MonoTime, Name, Now};
+
+/// Thousands of nodes may boot together. A new set is stored no sooner than a second after its report.
+const LIST_BATCH_DELAY: Duration = Duration::from_millis(50);
 
 impl Controller {
     /// Reconciles a limited number of due daemons. With thousands due, the commands for the first ones are on their way
@@ -30,26 +36,37 @@ impl Controller {
     /// Compares a daemon with its desired state, and sends the commands that are safe now.
     fn reconcile_daemon(&mut self, daemon: &Name, reason: &scheduler::Reason, now: Now) {
         let (suspected_policies, trial_deadline) = self.crash_loops.suspected_policies(&self.state, daemon, now.mono);
+        let owners_elsewhere = &self.state.owners_beside(daemon);
+        let boost_sources = boosting::sources_of(&self.state, daemon, now.mono);
+        let other_levels = self.state.other_levels_rescheduled(daemon, now);
+        let is_weighed = set_weights::is_weighed(&self.state, daemon);
+        let disconnected_aggregators = advertisements::aggregators_not_connected_to(&self.state, daemon);
+        let leaving_endpoints = advertisements::endpoints_of_leaving_aggregators(&self.state, daemon);
+        let incompatible_aggregators = advertisements::incompatible_aggregators(&self.state, daemon);
+        let moved_and_down = self.state.daemons.moved_and_down(&self.state.site, daemon);
+        let empty_aggregators = self.state.daemons.empty_aggregators(&self.state.site, daemon);
+        let disconnected_and_up = self.state.daemons.disconnected_and_up(&self.state.site, daemon);
+        let Some((reconciler, reports)) = self.state.daemons.get_with_reports(daemon) else { return };
         let context = ReconcileContext {
-            boost_sources: boosting::sources_of(&self.state, daemon, now.mono),
-            other_levels: self.state.other_levels_rescheduled(daemon, now),
+            boost_sources,
+            other_levels,
+            lists: ListContext { reports, names: self.arrival_monitor.metric_names(), owners_elsewhere },
             site: &self.state.site,
             schedule: &self.state.schedule,
             plugin_stats: &self.state.plugin_stats,
             decompositions: &self.state.decompositions,
             suspected_policies: &suspected_policies,
             open_listeners: &mut self.open_listeners,
-            is_weighed: set_weights::is_weighed(&self.state, daemon),
+            is_weighed,
             is_paused: self.state.drains.is_paused(daemon),
-            disconnected_aggregators: advertisements::aggregators_not_connected_to(&self.state, daemon),
-            leaving_endpoints: advertisements::endpoints_of_leaving_aggregators(&self.state, daemon),
-            incompatible_aggregators: advertisements::incompatible_aggregators(&self.state, daemon),
-            moved_and_down: self.state.daemons.moved_and_down(&self.state.site, daemon),
-            empty_aggregators: self.state.daemons.empty_aggregators(&self.state.site, daemon),
-            disconnected_and_up: self.state.daemons.disconnected_and_up(&self.state.site, daemon),
+            disconnected_aggregators,
+            leaving_endpoints,
+            incompatible_aggregators,
+            moved_and_down,
+            empty_aggregators,
+            disconnected_and_up,
             now,
         };
-        let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
         let mut outcome = ReconcileOutcome::default();
         let mut proposal = reconciler.propose(context, &mut outcome);
         if let Some(proposal) = &mut proposal {
@@ -83,6 +100,26 @@ impl Controller {
         self.apply_boosts(boosts, now);
         self.update_report(daemon, false, now);
         self.queue_peers_of_open_listeners(now);
+    }
+
+    /// Lets the storing aggregators compare their policies with the lists of metrics.
+    pub(super) fn queue_stores(&mut self, now: Now) {
+        let storing = self.state.site.cluster.groups.values().filter(|group| !group.stores.is_empty());
+        for store in storing.flat_map(|group| &group.aggregators).filter(|store| self.state.daemons.manages(store)) {
+            self.scheduler.reconcile_by(store, now.mono + LIST_BATCH_DELAY, "more is known about the lists of metrics");
+        }
+    }
+
+    fn on_reconnected_for_lookup(&mut self, store: &Name, producer: &Name, now: Now) {
+        let Some(config) = self.state.producer_of(&Connection::new(store, producer)) else { return };
+        let (source, is_advertised) = (config.daemon.clone(), config.is_advertised());
+        let served_until = served_ticks::at_restart(&self.state, store, &source, now);
+        let moving =
+            Moving { from: store.clone(), to: store.clone(), producers: [producer.clone()].into_iter().collect() };
+        self.apply_boosts(boosting::for_move(&self.state, MovePhase::Lost, &moving, served_until), now);
+        if is_advertised {
+            self.restart_advertisers(&[source], store, now);
+        }
     }
 
     pub(in crate::controller) fn on_record_saved(&mut self, daemon: &Name, requested_at: MonoTime, now: Now) {
@@ -129,7 +166,7 @@ impl Controller {
         if let Some(order) = outcome.order
             && let Some(reconciler) = self.state.daemons.get_mut(daemon)
         {
-            self.crash_loops.on_changes_sent(daemon, &order.changes, now.mono);
+            self.crash_loops.on_changes_sent(&self.state.site, daemon, &order.changes, now.mono);
             let message = Message::ApplyRequest(reconciler.dispatch(order));
             self.actions.push(Action::Send { daemon: daemon.clone(), message });
         }
@@ -139,6 +176,9 @@ impl Controller {
         }
         for producer in &outcome.resolved_late {
             self.on_resolved_late(daemon, producer, now);
+        }
+        for producer in &outcome.reconnected_for_lookup {
+            self.on_reconnected_for_lookup(daemon, producer, now);
         }
         if outcome.has_ended_boosts {
             self.on_boost_ended(daemon, now);

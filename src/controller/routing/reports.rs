@@ -44,7 +44,10 @@ impl Controller {
                 self.apply_observation(daemon, outcome, now);
             }
             Report::Sets { session, collected } => self.on_sets_listed(daemon, session, collected, now),
-            Report::Metrics(list) => self.arrival_monitor.on_metrics_read(list, now.mono),
+            Report::Metrics(list) => {
+                self.arrival_monitor.on_metrics_read(list, now.mono);
+                self.queue_stores(now);
+            }
             Report::Silence(silence) => self.on_responsiveness_changed(daemon, silence, now),
             Report::Down { reason, kind } => self.on_disconnected(daemon, reason, kind, now),
         }

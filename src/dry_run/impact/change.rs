@@ -280,12 +280,10 @@ impl Consequence {
                 "The SOS container keeps its columns, so rows are dropped or misaligned. Also change `container`."
             }
             Self::ColumnsChange => "The columns of the existing CSV file change. Also change `container`.",
-            Self::HeaderRewritten => {
-                "The HEADER file is rewritten. If the samplers' metrics have changed, also change `container`."
-            }
+            Self::HeaderRewritten => "The HEADER file is rewritten.",
             Self::MetricsMayChange => {
-                "If this changes the metrics, their store drops the sets or changes its columns. It then needs a new \
-                 `container`."
+                "If this changes the metrics, `store_csv` and `store_sos` can write the rows to a derived container. Other \
+                 stores drop the sets."
             }
             Self::StopBlocks => {
                 "If the broker is unreachable, ldmsd stops responding until `message.timeout.ms` has passed."

@@ -253,6 +253,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
         &[
             Requires(&["path|opt_file"]),
             ChecksCsvOptions,
+            DerivesContainers,
             Reload,
             Rename,
             LoadTwice,
@@ -326,6 +327,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
             LocksContainer,
             OmitsProducerName,
             KeepsColumns,
+            DerivesContainers,
             CrashesOn200Metrics,
             FailsWithMetricList,
         ],

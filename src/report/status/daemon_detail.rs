@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 use super::affecting::{beyond_unmanaged, may_store, on_the_way, only_member};
 use super::nodes::{describe_exemption, findings_for, producers_of};
 use super::text::since;
-use super::{DaemonState, Group, Node, Refusal, Status, Subscribed, UncollectedReason, nodes, rejection};
+use super::{
+    DaemonState, DerivedContainer, Group, Node, Refusal, Status, Subscribed, UncollectedReason, nodes, rejection,
+};
 use crate::config::model::{Cluster, Exemption, Plugin, Relations, UnknownNames, share_name};
 use crate::report::catalog::daemon_settings::CommandRejected;
 use crate::report::catalog::daemons::{ClusterPaused, DaemonPaused, SamplerDrained};
@@ -351,6 +353,15 @@ pub(crate) fn about(detail: &DaemonDetail, status: &Status) -> Vec<String> {
     if let Some(own) = status.aggregator(&detail.daemon) {
         let names = if own.producers.is_empty() { String::new() } else { format!(": {}", own.producers.folded()) };
         lines.push(format!("collects from {}{names}", pluralize(own.producers.len(), "producer")));
+    }
+    for aggregator in status.aggregators() {
+        for DerivedContainer { schema, container, nodes, .. } in &aggregator.containers {
+            if aggregator.name == detail.daemon {
+                lines.push(format!("stores {schema} of {} in container {container}", nodes.folded()));
+            } else if nodes.contains(&detail.daemon) {
+                lines.push(format!("{} stores its {schema} in container {container}", aggregator.name));
+            }
+        }
     }
     lines.extend(detail.subscriptions.iter().flat_map(|subscribed| subscribed.lines(status.at_ms)));
     lines

@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::hold::Hold;
-use super::{Status, Subscribed};
+use super::{DerivedContainer, Status, Subscribed};
 use crate::config::model::Exemption;
 use crate::placement::Readiness;
 use crate::report::Moving;
@@ -159,6 +159,9 @@ pub struct Aggregator {
     /// The aggregator's subscriptions, with their message counts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub subscriptions: Vec<Subscribed>,
+    /// The derived containers that get rows.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub containers: Vec<DerivedContainer>,
 }
 
 impl Aggregator {
@@ -181,6 +184,7 @@ impl Aggregator {
             newest: None,
             stalest: None,
             subscriptions: Vec::new(),
+            containers: Vec::new(),
         }
     }
 

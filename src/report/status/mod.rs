@@ -6,6 +6,7 @@ mod affecting;
 mod assessment;
 mod causes;
 mod conditions;
+mod containers;
 pub(crate) mod daemon_detail;
 pub(crate) mod exempted;
 mod findings;
@@ -23,6 +24,7 @@ mod upgrades;
 use std::collections::BTreeMap;
 use std::fmt;
 
+pub use containers::DerivedContainer;
 pub use exempted::Exempted;
 pub use group::{AgeBucket, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, UncollectedReason};
 pub use hold::Hold;

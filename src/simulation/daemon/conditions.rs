@@ -67,6 +67,8 @@ pub struct Conditions {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct NodeImage {
     pub added_metrics: u32,
+    /// The bytes by which longer arrays enlarge each set, as on a node with more CPUs. No digest shows them.
+    pub added_bytes: u32,
     /// As in [`MetricSet::revision`].
     pub revision: u32,
 }

@@ -40,6 +40,9 @@ pub(super) struct Policy {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredRow {
     pub policy: String,
+    pub container: String,
+    /// The digest of the set, and the size of its values if each element of an array takes a column.
+    pub layout: (u64, Option<u32>),
     pub instance: String,
     pub sampled_us: u64,
 }
@@ -112,6 +115,15 @@ impl Daemon {
             policy.digest.is_some_and(|digest| digest != set.digest())
                 || !has_metrics(&set.metric_names(), &policy.metrics)
         })
+    }
+
+    /// Returns whether a producer has a ready set of a schema that no running policy accepts.
+    pub fn has_unbound_set(&self, producer: &str, schema: &str) -> bool {
+        let sets = self.producers.get(producer).into_iter().flat_map(|own| own.sets.values());
+        let is_accepted = |set: &MetricSet| {
+            self.policies.values().any(|policy| policy.stores(producer, schema) && policy.digest == Some(set.digest()))
+        };
+        sets.filter(|set| set.state.is_exported() && set.copy.schema == schema).any(|set| !is_accepted(&set.copy))
     }
 
     fn policy_mut(&mut self, attributes: &Attributes, verb: &str, missing: &str) -> Result<&mut Policy, Reply> {
@@ -204,10 +216,12 @@ impl Daemon {
             return Err(Reply::error(errno::EBUSY, "The storage policy is already running."));
         }
         policy.running = true;
-        for (instance, producer) in &self.looked_up {
-            let set = self.producers.get(producer).and_then(|producer| producer.sets.get(instance));
-            if let Some(set) = set.filter(|set| set.state.is_exported()) {
-                self.policies.values_mut().for_each(|policy| policy.attach(producer, &set.copy));
+        let name = attributes.get(Attribute::Name).unwrap_or_default();
+        if let Some(policy) = self.policies.get_mut(name) {
+            // The policy meets the producers in the order of their names, and the sets of each in the order of theirs.
+            for (producer, own) in &self.producers {
+                let ready = own.sets.values().filter(|set| set.state.is_exported());
+                ready.for_each(|set| policy.attach(producer, &set.copy));
             }
         }
         Ok(Reply::ok())
@@ -359,6 +373,9 @@ impl Daemon {
             if self.store_residue.half_configured.contains(&policy.plugin_instance) {
                 return self.actions.push(Action::Exit { reason: "store_csv got a row after a rejected rollover" });
             }
+            if self.store_residue.opens_no_file.contains(&policy.plugin_instance) {
+                continue;
+            }
             match accepts_row(&self.store_residue, plugin.facts, plugin.is_configured(), &row) {
                 Ok(true) => {}
                 Ok(false) => continue,
@@ -377,8 +394,14 @@ impl Daemon {
                 None => policy.digest == Some(set.digest()),
             };
             if is_accepted {
-                let row =
-                    StoredRow { policy: name.clone(), instance: set.instance.clone(), sampled_us: set.sampled_us };
+                let expands = self.store_residue.expands_arrays(&policy.plugin_instance, row.container, row.schema);
+                let row = StoredRow {
+                    policy: name.clone(),
+                    container: row.container.to_owned(),
+                    layout: (set.digest(), expands.then_some(set.data_size_bytes)),
+                    instance: set.instance.clone(),
+                    sampled_us: set.sampled_us,
+                };
                 self.actions.push(Action::Stored(row));
                 *policy.rows.entry(set.instance.clone()).or_default() += 1;
             }

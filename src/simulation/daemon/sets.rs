@@ -29,7 +29,9 @@ pub struct MetricSet {
 impl MetricSet {
     /// Returns the value that stands for the digest of the names and types of the metrics.
     pub fn digest(&self) -> u64 {
-        u64::from(self.revision) << 32 | u64::from(self.metrics)
+        let identity = self.revision << 20 | self.metrics;
+        // The first digits of a real digest differ for any two lists.
+        u64::from(identity.wrapping_mul(0x9e37_79b1)) << 32 | u64::from(identity)
     }
 
     pub fn metric_names(&self) -> Vec<String> {
@@ -126,7 +128,7 @@ pub fn read_directory(text: &[u8]) -> Option<Vec<MetricSet>> {
         data_size_bytes: entry.data_size,
         meta_size_bytes: entry.meta_size,
         metrics: entry.card,
-        revision: entry.digest.get(..8).and_then(|digits| u32::from_str_radix(digits, 16).ok()).unwrap_or(0),
+        revision: entry.digest.get(8..11).and_then(|digits| u32::from_str_radix(digits, 16).ok()).unwrap_or(0),
         perm: entry.perm.bytes().skip(1).fold(0, |bits, byte| (bits << 1) | u32::from(byte != b'-')),
         hint: entry.info.into_iter().find(|info| info.key == "updt_hint_us").map(|info| info.value),
         sampled_us: entry.timestamp.sec * 1_000_000 + entry.timestamp.usec,

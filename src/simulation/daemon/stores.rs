@@ -1,6 +1,6 @@
 //! The ways in which store plugins differ, and in which they crash ldmsd ([`crate::ldmsd::operations::stores`]).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::request::errno;
 use super::{Action, Daemon, LdmsVersion};
@@ -19,6 +19,10 @@ pub(super) struct StoreResidue {
     has_kafka_settings: bool,
     /// The instances of `store_csv` that have rejected their rollover. From 4.5 on, they lack the index of their files.
     pub(super) half_configured: BTreeSet<String>,
+    /// The instances of `store_csv` that have accepted a value with which they cannot open a file.
+    pub(super) opens_no_file: BTreeSet<String>,
+    /// The options that `store_csv` has for single files, by instance, container and schema.
+    file_options: BTreeMap<[String; 3], String>,
     /// The destinations of the policies that have been stopped.
     closed: BTreeSet<Destination>,
 }
@@ -39,6 +43,11 @@ impl StoreResidue {
         self.closed.insert((library, container.to_owned(), schema.to_owned()));
     }
 
+    pub(super) fn expands_arrays(&self, instance: &str, container: &str, schema: &str) -> bool {
+        let mut files = self.file_options.iter();
+        !files.any(|(file, options)| *file == [instance, container, schema] && options.contains("expand_array=false"))
+    }
+
     pub(super) fn record_use(&mut self, instance: &str) {
         self.used.insert(instance.to_owned());
     }
@@ -57,7 +66,7 @@ impl Daemon {
         if paths.any(|path| self.conditions.missing_files.contains(path)) { Err(errno::ENOENT) } else { Ok(()) }
     }
 
-    /// Rejects two typical mistakes: the misspelled option `bufer`, and a `rolltype` without a usable `rollover`.
+    /// Imitates some typical mistakes, such as the misspelled option `bufer`, and a `rolltype` without a usable `rollover`.
     fn check_csv_options(&mut self, instance: &str, options: &str) -> Result<(), i32> {
         let value = |key| options.split_whitespace().find_map(|word| word.strip_prefix(key));
         if value("bufer=").is_some() {
@@ -69,17 +78,33 @@ impl Daemon {
         if self.store_residue.half_configured.contains(instance) {
             return Err(errno::EINVAL);
         }
-        if value("rolltype=").is_some() && value("rollover=").is_none_or(|text| text.parse::<u32>().is_err()) {
+        if let Some((container, schema)) = value("container=").zip(value("schema=")) {
+            let file = [instance, container, schema].map(str::to_owned);
+            if self.store_residue.file_options.contains_key(&file) {
+                return Err(errno::EEXIST);
+            }
+            self.store_residue.file_options.insert(file, options.to_owned());
+        }
+        if value("rolltype=").is_some() && value("rollover=").is_none_or(|text| text.parse::<i32>().is_err()) {
             if self.imitation != LdmsVersion::V44 {
                 self.store_residue.half_configured.insert(instance.to_owned());
             }
             return Err(errno::EINVAL);
+        }
+        if value("rolltype=") == Some("5") && value("rollagain=").is_none() {
+            self.actions.push(Action::Exit { reason: "store_csv got rolltype=5 without rollagain" });
+        }
+        let is_no_number = |option| value(option).is_some_and(|text| text.parse::<u32>().is_err());
+        if ["create_perm=", "create_uid="].into_iter().any(is_no_number) {
+            self.store_residue.opens_no_file.insert(instance.to_owned());
         }
         Ok(())
     }
 
     pub(super) fn unload_store(&mut self, instance: &str, library: &str) {
         let residue = &mut self.store_residue;
+        residue.opens_no_file.remove(instance);
+        residue.file_options.retain(|[own, ..], _| own != instance);
         residue.half_configured.remove(instance);
         if self.imitation == LdmsVersion::V44 {
             residue.closed.retain(|(closed, ..)| *closed != library);

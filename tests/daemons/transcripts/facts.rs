@@ -95,6 +95,8 @@ fn normalized(placeholders: &Placeholders, key: &str, value: Value) -> Value {
         Some(placeholders.with_placeholders(&format!("{name}{}", producer.unwrap_or_default())))
     };
     match value {
+        // On any host, vmstat has more metrics than this, and meminfo has fewer.
+        Value::Array(items) if key == "metrics" && items.len() > 100 => "all of vmstat".into(),
         Value::Array(items) if key == "metrics" && items.len() > MAX_LISTED_METRICS => "all".into(),
         Value::Array(items) => {
             let names: Option<Vec<String>> = items.iter().map(name_of).collect();

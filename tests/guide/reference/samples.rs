@@ -11,8 +11,9 @@ use maestro::placement::{Candidate, PlacementInput, Reach, Tolerance, Unit, Weig
 use maestro::report::catalog::daemons::SamplerDown;
 use maestro::report::status::{
     AgeBucket, Aggregator, Arrivals, Assessment, CodeSummary, Configuration, DaemonCondition, DaemonDetail,
-    DaemonState, DataPath, Down, Drained, Exempted, Gaps, Group, Hold, Maestro, Newest, Node, NodeRun, Refusal,
-    RunningVersion, Samplers, Status, StatusText, Subscribed, SubscriptionKind, Uncollected, UncollectedReason,
+    DaemonState, DataPath, DerivedContainer, Down, Drained, Exempted, Gaps, Group, Hold, Maestro, Newest, Node,
+    NodeRun, Refusal, RunningVersion, Samplers, Status, StatusText, Subscribed, SubscriptionKind, Uncollected,
+    UncollectedReason,
 };
 use maestro::report::{Condition, Gap, LoggedEvent, Moving, Severity};
 use maestro::util::NameSet;
@@ -120,6 +121,13 @@ fn aggregator(state: DaemonState) -> Aggregator {
         newest: Some(newest.clone()),
         stalest: Some(newest),
         subscriptions: subscriptions(),
+        containers: vec![DerivedContainer {
+            policy: "mem".into(),
+            schema: text(),
+            container: text(),
+            packs_arrays: true,
+            nodes: names(),
+        }],
     }
 }
 

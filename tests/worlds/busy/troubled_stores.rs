@@ -16,7 +16,16 @@ use crate::harness::world::{MS_US, SECOND_US, World};
 const TWO_STORES: Shape = Shape { nodes: 8, aggregators: 2, tops: 2, interval_us: 2 * SECOND_US, ..SHAPE };
 
 fn settled(shape: Shape, version: LdmsVersion) -> World {
-    let mut world = World::in_variant(1, version, Variant::Peers, read(&shape.yaml()));
+    settled_with("store_csv", shape, version)
+}
+
+/// Returns two stores that keep their first list of metrics, because maestro derives no containers for their plugin.
+fn with_fixed_lists() -> World {
+    settled_with("store_flatfile", TWO_STORES, LdmsVersion::V45)
+}
+
+fn settled_with(store: &str, shape: Shape, version: LdmsVersion) -> World {
+    let mut world = World::in_variant(1, version, Variant::Peers, read(&shape.yaml().replace("store_csv", store)));
     world.history.expected_findings.extend([SamplesMissed::CODE, SpareStoreMismatch::CODE]);
     world.skip_convergence_check();
     shape.settle(&mut world, 0);
@@ -127,7 +136,7 @@ fn silence_of_the_only_store_is_no_proof_of_a_total_loss() {
 /// Gives the first `count` nodes other metrics, and restarts top-1, which then accepts those.
 fn change_metrics(world: &mut World, count: usize) {
     for node in names("node", count) {
-        let image = NodeImage { added_metrics: 1, revision: 0 };
+        let image = NodeImage { added_metrics: 1, added_bytes: 0, revision: 0 };
         world.set_conditions(&node, Conditions { image, ..Conditions::default() });
         world.kill(&node);
         world.restart(&node);
@@ -140,7 +149,7 @@ fn change_metrics(world: &mut World, count: usize) {
 
 #[test]
 fn store_that_refuses_the_current_metrics_gets_no_producers() {
-    let mut world = settled(TWO_STORES, LdmsVersion::V45);
+    let mut world = with_fixed_lists();
     change_metrics(&mut world, TWO_STORES.nodes);
     let begin_us = world.now_us();
     for step in [World::drain, World::undrain] {
@@ -158,7 +167,7 @@ fn store_that_refuses_the_current_metrics_gets_no_producers() {
 
 #[test]
 fn stores_that_each_refuse_some_sets_keep_their_producers() {
-    let mut world = settled(TWO_STORES, LdmsVersion::V45);
+    let mut world = with_fixed_lists();
     change_metrics(&mut world, 6);
     world.run_for(100 * SECOND_US);
     assert_eq!(["top-1", "top-2"].map(|top| world.sets_on(&name(top)).len()), [4, 4]);
@@ -167,12 +176,17 @@ fn stores_that_each_refuse_some_sets_keep_their_producers() {
 #[test]
 fn store_whose_nodes_are_off_keeps_them_although_it_would_refuse_the_others() {
     let shape = Shape { nodes: 4, levels: 1, ..TWO_STORES };
-    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&shape.yaml()));
+    let mut world = World::in_variant(
+        1,
+        LdmsVersion::V45,
+        Variant::Peers,
+        read(&shape.yaml().replace("store_csv", "store_flatfile")),
+    );
     world.history.expected_findings.push(SpareStoreMismatch::CODE);
     world.skip_convergence_check();
     let gpu_nodes = names("node", 2);
     for node in &gpu_nodes {
-        let image = NodeImage { added_metrics: 1, revision: 0 };
+        let image = NodeImage { added_metrics: 1, added_bytes: 0, revision: 0 };
         world.set_conditions(node, Conditions { image, ..Conditions::default() });
     }
     shape.settle(&mut world, 0);
@@ -189,7 +203,7 @@ fn store_whose_nodes_are_off_keeps_them_although_it_would_refuse_the_others() {
 
 #[test]
 fn outdated_spare_gives_its_producers_back_at_once_after_a_restart_of_the_good_store() {
-    let mut world = settled(TWO_STORES, LdmsVersion::V45);
+    let mut world = with_fixed_lists();
     world.drain(&name("top-2"));
     world.run_for(20 * SECOND_US);
     change_metrics(&mut world, TWO_STORES.nodes);

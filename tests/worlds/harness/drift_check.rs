@@ -11,6 +11,7 @@ use maestro::util::{Interval, Name};
 use regex::Regex;
 use serde_json::Value;
 
+use super::history::configured_policy;
 use super::world::World;
 
 /// A deviation from the desired state, as an object name and a description.
@@ -206,18 +207,21 @@ fn check_updaters(config: &DaemonConfig, producers: &Entries, at: &mut Inspected
 
 fn check_policies(config: &DaemonConfig, at: &mut InspectedDaemon<'_>, faults: &mut Vec<Fault>) {
     let shown = query(at, Verb::StrgpStatus);
-    for (name, wanted) in &config.policies {
+    let has_several_lists = at.world.history.has_several_lists();
+    // With several lists of metrics, the rows show whether a policy is missing.
+    let missing = config.policies.keys().filter(|name| !has_several_lists && !shown.contains_key(name.as_str()));
+    faults.extend(missing.map(|name| (name.to_string(), "is not there".into())));
+    for (name, entry) in &shown {
         let mut wrong = |text: String| faults.push((name.to_string(), text));
-        let Some(entry) = shown.get(name.as_str()) else {
-            wrong("is not there".into());
-            continue;
-        };
+        let configured = if has_several_lists { configured_policy(name) } else { name };
+        let Some(wanted) = config.policies.get(&Name::from(configured)) else { continue };
+        let suffix = if wanted.policy.metrics.is_empty() { &name[configured.len()..] } else { "" };
         let policy = &wanted.policy;
         let or = |text: &Option<String>, none: &str| text.clone().unwrap_or_else(|| none.to_owned());
         let flush_us = policy.flush.as_ref().and_then(Interval::us).unwrap_or(0);
         let expected = [
             ("state", "RUNNING".to_owned()),
-            ("container", or(&policy.container, "(null)")),
+            ("container", or(&policy.container, "(null)") + suffix),
             ("schema", or(&policy.schema, "-")),
             ("regex", or(&policy.regex, "-")),
             ("decomp", or(&policy.decomposition, "-")),

@@ -5,17 +5,17 @@ use std::collections::BTreeMap;
 use maestro::config::model::{Cluster, Producer};
 use maestro::ldmsd::observation::ObservedProducer;
 use maestro::ldmsd::{Attribute, Command, Verb};
+use maestro::simulation::daemon::{Conditions, NodeImage};
 use maestro::util::{Interval, Name};
 use serde::{Deserialize, Serialize};
 
 use super::bystanders::is_bystander;
 use super::cuts::{Cut, Direction};
+use super::history::FaultCategory;
 use super::world::{SECOND_US, World};
 use crate::harness::instances::faults::PeerFault;
 
 /// A lasting fault of a daemon. Faults inside an ldmsd are modeled by [`Conditions`].
-///
-/// [`Conditions`]: maestro::simulation::daemon::Conditions
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum FaultKind {
     /// The process has exited. It is unconfigured when it restarts.
@@ -65,6 +65,8 @@ pub(crate) enum Fault {
     Paused,
     /// A sampler is removed from the configuration, or added again.
     Toggled,
+    /// Samplers reboot with this kernel. Each number gives their metric sets another list of metrics, and 0 the first.
+    Kernel(u32),
     /// The interval of all sampler plugins changes to this number of seconds.
     SampleEvery(i64),
     /// The data network is cut between the first daemon and the other listed daemons, or all if none is listed.
@@ -120,6 +122,7 @@ impl World {
             Fault::Meddling(which) => daemons.for_each(|daemon| self.meddle_with(daemon, which)),
             Fault::Paused => daemons.for_each(|daemon| self.pause_daemons(Some(daemon))),
             Fault::Toggled => daemons.for_each(|daemon| self.toggle_sampler(daemon)),
+            Fault::Kernel(number) => daemons.for_each(|daemon| self.reboot_with(daemon, kernel(number))),
             Fault::SampleEvery(seconds) => self.sample_every(seconds),
             Fault::DataCut(direction) => self.begin_cut(Cut::of_data(&on[0], direction, &on[1..])),
             Fault::ManagementCut { direction, instance } => {
@@ -145,10 +148,24 @@ impl World {
             Fault::MaestroDown if self.is_maestro_up() => {}
             Fault::MaestroDown => self.start_maestro(),
             Fault::Peer(fault) => self.inject_peer_fault(fault.end()),
-            Fault::BrokenBatch(_) | Fault::Meddling(_) | Fault::Toggled | Fault::SampleEvery(_) => {
+            Fault::BrokenBatch(_) | Fault::Meddling(_) | Fault::Toggled | Fault::Kernel(_) | Fault::SampleEvery(_) => {
                 panic!("{fault:?} has no end")
             }
         }
+    }
+
+    pub(crate) fn reboot_with(&mut self, sampler: &Name, image: NodeImage) {
+        self.kill(sampler);
+        self.install(sampler, image);
+        self.restart(sampler);
+        // The first rows with a new list of metrics come later than the table of losses says.
+        self.history.record_momentary_fault(self.network.now_us, Some(sampler), FaultCategory::Impaired);
+    }
+
+    /// Gives a sampler other metrics from its next start on. That is no fault, and excuses nothing.
+    pub(crate) fn install(&mut self, sampler: &Name, image: NodeImage) {
+        let host = self.host(sampler).to_owned();
+        self.network.set_conditions(&host, Conditions { image, ..self.network.conditions(&host).clone() });
     }
 
     fn meddle_with(&mut self, aggregator: &Name, which: u64) {
@@ -186,6 +203,11 @@ impl World {
         }
         self.configure(cluster);
     }
+}
+
+/// Returns the image of [`Fault::Kernel`]. Kernels 2 and 3 have equally many metrics, and so have 4 and 5.
+pub(crate) fn kernel(number: u32) -> NodeImage {
+    NodeImage { added_metrics: number.min(1) + number / 2, added_bytes: 0, revision: number / 2 * (number % 2) }
 }
 
 /// Returns the command of [`Fault::Meddling`] for an aggregator with these producers.

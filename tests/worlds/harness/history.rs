@@ -50,6 +50,8 @@ pub(crate) struct History {
     /// The timestamps of the stored rows, by the set's instance name and the storage policy.
     pub(crate) rows: BTreeMap<String, BTreeMap<String, Vec<u64>>>,
     row_count: usize,
+    /// The shapes that the sets of each schema have had: their digests and sizes.
+    pub(crate) shapes: BTreeMap<String, BTreeSet<(u64, u32)>>,
     /// For traces: the producer from which each collector's host has last fetched each set.
     sources: BTreeMap<(String, String), String>,
     /// The periods in which a daemon or maestro had a fault.
@@ -154,6 +156,7 @@ impl Default for History {
             series: BTreeMap::new(),
             rows: BTreeMap::new(),
             row_count: 0,
+            shapes: BTreeMap::new(),
             sources: BTreeMap::new(),
             fault_periods: Vec::new(),
             reply_delays_us: BTreeMap::new(),
@@ -228,9 +231,14 @@ impl History {
     pub(crate) fn stored(&mut self, all_rows: &[StoredRow]) {
         for row in &all_rows[self.row_count..] {
             let policies = self.rows.entry(row.instance.clone()).or_default();
-            policies.entry(row.policy.clone()).or_default().push(row.sampled_us);
+            policies.entry(configured_policy(&row.policy).to_owned()).or_default().push(row.sampled_us);
         }
         self.row_count = all_rows.len();
+    }
+
+    /// Returns whether the sets of any schema have had different metrics.
+    pub(crate) fn has_several_lists(&self) -> bool {
+        self.shapes.values().any(|shapes| shapes.len() > 1)
     }
 
     pub(crate) fn disturbed(&mut self, at_us: u64, daemon: &Name, what: &str) {
@@ -341,4 +349,12 @@ impl History {
         let command = self.commands.last().map_or(0, |sent| sent.at_us);
         command.max(self.events.last().map_or(0, |(at_us, _)| *at_us))
     }
+}
+
+/// Returns the name of a storage policy without the ending that a derived one has.
+pub(crate) fn configured_policy(policy: &str) -> &str {
+    let parts = policy.trim_end_matches("-arrays").rsplit_once('-');
+    parts
+        .filter(|(_, digits)| digits.len() == 7 && u32::from_str_radix(digits, 16).is_ok())
+        .map_or(policy, |(name, _)| name)
 }

@@ -34,6 +34,8 @@ pub(crate) enum Rule {
     HazardousLookup,
     /// A temporary updater is deleted or started again within a second of its stop, which can crash ldmsd.
     HazardousDeletion,
+    /// A container gets rows with different columns.
+    MixedLayouts,
     /// A command is repeated without backoff.
     RepeatedCommand,
     MemoryGrows,
@@ -79,7 +81,7 @@ impl Rule {
         use Rule::*;
         match self {
             Panic | DaemonCrashed | ForeignObjectChanged | UnauthorizedCommand | HazardousLookup
-            | HazardousDeletion | RepeatedCommand | MemoryGrows => Class::Safety,
+            | HazardousDeletion | MixedLayouts | RepeatedCommand | MemoryGrows => Class::Safety,
             RowsStayMissing | RowsStayDoubled | WrongState | StatusStaysWrong | UpdaterLacksProducer | NoRest
             | RestartChanges | LostBeyondCeiling => Class::Recovery,
             HarmfulStart | LostBeyondTable | LostWithoutCause | DoubledBeyondTable | DoubledWithoutCause

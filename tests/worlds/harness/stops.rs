@@ -47,6 +47,10 @@ impl World {
             self.accept_defect(aggregator, LdmsdDefect::HungCopy);
             self.history.record_momentary_fault(self.network.now_us, Some(aggregator), FaultCategory::Hangs);
         }
+        if stops.iter().any(|producer| self.needs_binding(aggregator, producer, &group)) {
+            // Only a new lookup lets a policy bind to another list of metrics, which can cost the other sets samples.
+            return self.history.record_momentary_fault(self.network.now_us, Some(aggregator), FaultCategory::Hangs);
+        }
         let has_slow_aggregator = self.history.reply_delays_us.keys().any(|daemon| self.group_of(daemon).is_some());
         if has_slow_aggregator || self.longest_tick_us() >= self.slowest_us() {
             return;
@@ -77,6 +81,13 @@ impl World {
                 self.violation(Rule::NeedlessStop, format!("{} is stopped on {aggregator}, {harm}", producer.name));
             }
         }
+    }
+
+    /// Returns whether the nodes have had several lists of metrics, and one of them has no policy on an aggregator.
+    fn needs_binding(&self, aggregator: &Name, producer: &Name, group: &AggregatorGroup) -> bool {
+        let Some(daemon) = self.network.daemon(self.host(aggregator)) else { return false };
+        let mut schemas = group.stores.values().filter_map(|policy| policy.schema.as_deref());
+        self.history.has_several_lists() && schemas.any(|schema| daemon.has_unbound_set(producer, schema))
     }
 
     /// Returns why a stop needs a reason, unless it is the end of a move.

@@ -10,7 +10,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use maestro::config::model::{
-    Advertiser, AdvertiserTarget, AggregatorGroup, Cluster, ProducerKind, ProducerListener, Relations,
+    Advertiser, AdvertiserTarget, AggregatorGroup, Cluster, PluginConfig, ProducerKind, ProducerListener, Relations,
 };
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
@@ -69,6 +69,15 @@ impl Variant {
             let groups = cluster.groups.iter().filter(|(_, group)| can_advertise(&cluster, &relations, group));
             for name in groups.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
                 make_samplers_advertise(&mut cluster, &name);
+            }
+        }
+        // The sets of the heavy sampler only seem larger. Without this option, maestro would take that for longer arrays.
+        let stores = cluster.plugins.values_mut().filter(|plugin| plugin.plugin == "store_csv");
+        for plugin in stores.filter(|plugin| self == Variant::Sets && plugin.option("expand_array").is_none()) {
+            match plugin.config.first_mut() {
+                Some(PluginConfig::Line(line)) => line.push_str(" expand_array=true"),
+                Some(PluginConfig::Attributes(all)) => drop(all.insert("expand_array".into(), vec!["true".into()])),
+                None => {}
             }
         }
         cluster

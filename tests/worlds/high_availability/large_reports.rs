@@ -21,6 +21,8 @@ fn site(heavy: usize, config: &str) -> World {
         format!("samplers: [ {{ daemons: node-{heavy}, plugins: [ own ] }}, {{ daemons: 'node-[{}]'", others.join(","));
     let plugins = format!("plugins: {{ own: {{ name: meminfo, interval: 20s, config: {{ {config} }} }},");
     let yaml = edited(&SHAPE.yaml(), &[("samplers: [ { daemons: 'node-[1-6]'", &samplers), ("plugins: {", &plugins)]);
+    // This store keeps its first list of metrics, so that the status shows a sampler with another.
+    let yaml = yaml.replace("store_csv", "store_flatfile");
     let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&yaml));
     world.settings.rebalance = Rebalance::Sets;
     world.skip_convergence_check();

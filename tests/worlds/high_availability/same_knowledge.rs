@@ -316,7 +316,10 @@ fn stopped_updaters() {
 #[test]
 fn schema_mismatch() {
     use_variants(&[Variant::Aliased]);
-    let with_metrics = |metrics| with_own_plugin(&format!("name: meminfo, config: [ {{ schema: meminfo{metrics} }} ]"));
+    let with_metrics = |metrics| {
+        let yaml = with_own_plugin(&format!("name: meminfo, config: [ {{ schema: meminfo{metrics} }} ]"));
+        yaml.replace("store_csv", "store_flatfile")
+    };
     Case::of_change(SchemaMismatch::CODE, with_metrics(""), with_metrics(", metrics: MemFree")).compare();
 }
 
@@ -324,7 +327,7 @@ fn schema_mismatch() {
 fn changed_columns() {
     use_variants(&[Variant::Aliased]);
     let good = TREE.replace("store_csv", "store_sos");
-    let bad = good.replace("[ { schema: meminfo }", "[ { schema: meminfo, metrics: MemFree }");
+    let bad = good.replace("container: all", "container: all, metrics: [ MemFree ]");
     Case::of_change(StoreColumnsChanged::CODE, good, bad).compare();
 }
 

@@ -105,6 +105,7 @@ fn node_without_the_device_of_a_plugin_is_not_critical() {
 fn sets_with_mismatched_metrics_are_reported_as_not_stored() {
     use_variants(&[Variant::Aliased]);
     let two_kinds = TREE
+        .replace("store_csv", "store_flatfile")
         .replace("  - { daemons: \"node-[1-6]\", plugins: [ meminfo, loadavg ] }", "")
         .replace(
             "samplers: [ { daemons: \"node-[1-6]\", plugins: [ meminfo, loadavg ] } ]",

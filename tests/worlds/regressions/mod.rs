@@ -49,6 +49,7 @@ use crate::pairs::oracle::judge_pair;
 use crate::reporting::status::judge_status;
 use crate::reporting::truth::judge_truth;
 use crate::reporting::truth::steady_losses::judge_steady_loss;
+use crate::stores::metric_lists::random::judge_kernels;
 
 /// An open scenario must show its defect with its own `latencies`, or with one of this many other values.
 const OPEN_LATENCIES: u64 = 20;
@@ -69,6 +70,7 @@ fn judge(file: &str) -> Judgement {
         "status" => judge_status(&from_text(text)),
         "steady_loss" => judge_steady_loss(&from_text(text)),
         "takeover" => judge_takeover(&from_text(text)),
+        "kernels" => judge_kernels(&from_text(text)),
         "timeline" => judge_timeline(&from_text(text)),
         "truth" => judge_truth(&from_text(text)),
         "two_faults" => judge_two_faults(&from_text(text)),

@@ -7,6 +7,7 @@ mod csv;
 mod decompositions;
 mod examples;
 mod kafka;
+pub(crate) mod metric_lists;
 mod rejections;
 mod sos;
 mod wrong_options;

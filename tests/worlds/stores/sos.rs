@@ -11,10 +11,14 @@ use crate::harness::clusters::{read, with_store};
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::{name, running_world};
 use crate::harness::variants::{Variant, use_variants};
-use crate::harness::world::SECOND_US;
+use crate::harness::world::{SECOND_US, World};
 
 fn sos(policy_keys: &str) -> String {
     with_store("name: store_sos, config: { path: /data }", policy_keys)
+}
+
+fn current_container(world: &World) -> String {
+    world.network.rows.last().filter(|row| row.sampled_us > world.now_us() - 3 * SECOND_US).unwrap().container.clone()
 }
 
 fn with_other_metrics(yaml: &str) -> String {
@@ -22,32 +26,31 @@ fn with_other_metrics(yaml: &str) -> String {
 }
 
 #[test]
-fn changed_metrics_stay_critical_through_restarts_until_the_container_changes() {
+fn changed_metrics_are_critical_on_a_paused_store_and_then_get_a_container_for_good() {
     use_variants(&[Variant::Peers]);
-    let changed = with_other_metrics(&sos(""));
     for version in [LdmsVersion::V45, LdmsVersion::Main] {
         let mut world = running_world(version, &sos(""));
-        world.configure(read(&changed));
+        world.pause_daemons(Some(&name("top")));
+        world.configure(read(&with_other_metrics(&sos(""))));
         world.run_for(30 * SECOND_US);
-        let expected = [problem(StoreColumnsChanged::CODE, "memory on top", "node-[1-6]")];
-        assert_eq!(problems(&world), expected);
+        assert!(problems(&world).contains(&problem(StoreColumnsChanged::CODE, "memory on top", "node-[1-6]")));
+        assert_eq!(world.verdict().0, Verdict::Critical);
+        world.history.excuse_findings(&StoreColumnsChanged::CODE);
 
+        world.end_pauses();
+        world.run_for(30 * SECOND_US);
+        let derived = current_container(&world);
+        assert!(derived.starts_with("all-"), "{derived}");
         world.stop_maestro();
         world.kill(&name("top"));
         world.restart(&name("top"));
         world.start_maestro();
         world.run_for(40 * SECOND_US);
-        assert_eq!(problems(&world), expected);
-        assert_eq!(world.verdict().0, Verdict::Critical);
+        assert_eq!((problems(&world), current_container(&world)), (vec![], derived));
 
-        world.configure(read(&changed.replace("container: all", "container: second")));
+        world.configure(read(&sos("")));
         world.run_for(30 * SECOND_US);
-        assert_eq!((problems(&world), world.verdict().0), (vec![], Verdict::Ok));
-
-        world.configure(read(&changed));
-        world.run_for(30 * SECOND_US);
-        assert_eq!(problems(&world), expected, "a rollback leads back to the old columns");
-        world.history.excuse_findings(&StoreColumnsChanged::CODE);
+        assert_eq!((problems(&world), current_container(&world)), (vec![], "all".to_owned()));
         world.skip_convergence_check();
     }
 }
@@ -162,7 +165,7 @@ fn container_keeps_the_columns_of_the_sets_that_were_stored_while_others_were_re
     world.kill(&top);
     world.restart(&top);
     world.run_for(40 * SECOND_US);
-    assert_eq!(problems(&world), [problem(StoreColumnsChanged::CODE, "all on top", "node-[1-2]")]);
-    world.history.excuse_findings(&StoreColumnsChanged::CODE);
+    assert_eq!(problems(&world), []);
+    assert!(current_container(&world).starts_with("c-"));
     world.skip_convergence_check();
 }

@@ -42,7 +42,7 @@ fn assert_correction_cures(mut world: World) {
 #[test]
 fn visible_mistake_leaves_the_previous_options_in_effect() {
     use_variants(&[Variant::Peers]);
-    for mistake in ["rolltype: 2", "bufer: 0"] {
+    for mistake in ["rolltype: 2", "bufer: 0", "create_uid: ldms", "rolltype: 4, rollover: 4294967296"] {
         let mut world = running_world(LdmsVersion::V45, TREE);
         world.history.expected_findings = [ConfigWithheld::CODE].into();
         world.configure(read(&with_config(&format!("{{ path: /data, {mistake} }}"))));
@@ -52,6 +52,30 @@ fn visible_mistake_leaves_the_previous_options_in_effect() {
         assert!(world.is_up(&name("top")), "{mistake}");
         assert_eq!(world.verdict().0, Verdict::Critical, "{mistake}: {:#?}", world.joined_status().assessment);
         assert_correction_cures(world);
+    }
+}
+
+#[test]
+fn permissions_in_the_notation_of_yaml_store_every_row() {
+    use_variants(&[Variant::Peers]);
+    let mut world = running_world(LdmsVersion::V45, TREE);
+    world.configure(read(&with_config("{ path: /data, create_perm: 0o640 }")));
+    assert_eq!(rows_in(&mut world, 20, "memory"), 120);
+    world.assert_converges();
+}
+
+#[test]
+fn ldms_4_4_gets_a_wrong_rollover_unless_it_aborts() {
+    use_variants(&[Variant::Peers]);
+    for (mistake, code) in [("rolltype: 5, rollover: 0", ConfigWithheld::CODE), ("rolltype: 2", CommandRejected::CODE)]
+    {
+        let mut world = running_world(LdmsVersion::V44, TREE);
+        world.history.expected_findings = [ConfigWithheld::CODE].into();
+        world.configure(read(&with_config(&format!("{{ path: /data, {mistake} }}"))));
+        world.run_for(20 * SECOND_US);
+        let conditions = world.joined_status().assessment.conditions;
+        assert!(world.is_up(&name("top")) && conditions.iter().any(|each| each.code == code), "{conditions:#?}");
+        world.skip_convergence_check();
     }
 }
 

@@ -241,7 +241,7 @@ impl PolicyCheck<'_> {
                 format!("`{first}` and `{second}` both produce schema `{schema}`, so the data of only one is stored"),
                 format!("give each plugin its own `schema`, and add a store for each schema{new_container}"),
             );
-        } else if self.data.differs(schema) {
+        } else if self.data.differs(schema) && !self.policy.follows_lists(self.plugin.library()) {
             self.warn(
                 format!(
                     "metric sets of schema `{schema}` have different metrics, so only those that match \

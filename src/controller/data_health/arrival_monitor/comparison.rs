@@ -11,11 +11,12 @@ use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::PluginFault;
 use crate::controller::data_health::spare_stores::refusing_policies;
 use crate::controller::data_health::{
-    Arrived, Cause, Demand, Intake, Level, ListOrigin, Missing, MissingSets, Shape, current_columns, find_missing_sets,
+    Arrived, Cause, Demand, Intake, Level, ListOrigin, Missing, MissingSets, current_columns, find_missing_sets,
     group_by_cause, memory_warning, mismatched_spares,
 };
 use crate::controller::facts::copies::{Columns, SetCopies};
 use crate::controller::facts::finding::Finding;
+use crate::controller::facts::metric_lists::Shape;
 use crate::controller::facts::refusing_policies::RefusedSets;
 use crate::controller::state::{ClusterState, Connection};
 use crate::desired::is_made_by_maestro;
@@ -61,6 +62,7 @@ pub(super) fn compare_with_upstream(
     let pulled = LazyCell::new(|| pulled_schemas(state, routes));
     let policies =
         group.aggregators.iter().flat_map(|aggregator| group.stores.values().map(move |policy| (aggregator, policy)));
+    let bindings = || group.aggregators.iter().filter_map(|name| Some((name, state.daemons.get(name)?.bindings()?)));
     let level = Level {
         routes,
         name,
@@ -82,8 +84,8 @@ pub(super) fn compare_with_upstream(
         foreign_updaters: group.aggregators.iter().flat_map(|aggregator| foreign_updaters(state, aggregator)).collect(),
         has_lists: &|schema| state.plugin_stats.has_lists(schema),
         shape: &|sampler, set, schema| {
-            let set = state.set_on(sampler, set, schema)?;
-            Some(Shape { digest: set.metrics?, count: set.metric_count, row_bytes: set.row_bytes })
+            let listed = || bindings().find_map(|(_, bindings)| bindings.listed_shape(set));
+            state.set_on(sampler, set, schema).map_or_else(listed, Shape::of_report)
         },
         metric_names,
         size_bytes: &|sampler, set, schema| Some(state.set_on(sampler, set, schema)?.size_bytes),
@@ -91,6 +93,9 @@ pub(super) fn compare_with_upstream(
             .filter_map(|(aggregator, policy)| Some(((aggregator, &policy.name), demand(state, aggregator, policy)?)))
             .collect(),
         columns: group.aggregators.iter().filter_map(|name| Some((name, state.daemons.get(name)?.columns()))).collect(),
+        followed: bindings()
+            .flat_map(|(name, bindings)| bindings.followed().iter().map(move |(policy, own)| ((name, policy), own)))
+            .collect(),
     };
     let (mut missing, arrived, intakes) = find_missing_sets(&level);
     // ldmsd passes no unfinished sample to a store, so the store is not to blame. The plugin is reported instead.

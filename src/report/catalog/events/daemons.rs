@@ -3,6 +3,7 @@
 use crate::report::ClusterEvent;
 use crate::report::DownReason;
 use crate::report::catalog::declare::events;
+use crate::report::status::DerivedContainer;
 use crate::util::words::plural;
 use crate::util::{Name, NameSet};
 
@@ -217,6 +218,21 @@ events! {
     /// A plugin that was not sampling has been removed or changed, so it will not recover.
     PLUGIN_SAMPLES_LOST = PluginSamplesLost { plugin: Name } => {
         ClusterEvent::info(format!("plugin {plugin} was not sampling"))
+    }
+
+    /// A storing aggregator writes the rows of some nodes to another container than the configured one.
+    CONTAINER_DERIVED = ContainerDerived { aggregator: Name, derived: DerivedContainer } => {
+        let cause = if derived.packs_arrays {
+            "The arrays in these metric sets differ in length, so each array takes one column there"
+        } else {
+            "These metric sets have other metrics than those in the configured container"
+        };
+        ClusterEvent::warning(format!("{aggregator} stores {derived}"))
+            .advice(format!(
+                "{cause}. Add this container to the queries that read the rows of storage policy {}.",
+                derived.policy
+            ))
+            .of([aggregator])
     }
 
     /// A storage policy appends rows with other columns to a file.

@@ -28,6 +28,9 @@ pub fn overview(status: &Status, width: Option<usize>, verdict: Verdict) -> Stri
     if !status.groups.is_empty() {
         lines.push(String::new());
         lines.push(aggregator_table(status, width, &mut lists));
+        for aggregator in status.aggregators() {
+            lines.extend(aggregator.containers.iter().map(|derived| format!("{} stores {derived}", aggregator.name)));
+        }
     }
     lines.push(String::new());
     lines.push(format!("samplers: {}", samplers(status)));

@@ -67,7 +67,7 @@ impl Daemon {
         Some(MetricSet {
             instance: option(options, "instance")?.to_owned(),
             schema: option(options, "schema").unwrap_or(library).to_owned(),
-            data_size_bytes: shape.data_size_bytes,
+            data_size_bytes: shape.data_size_bytes + image.added_bytes,
             meta_size_bytes: shape.meta_size_bytes,
             metrics: option(options, "metrics").map_or(shape.metrics, |names| 3 + names.split(',').count() as u32)
                 + image.added_metrics,

@@ -1,7 +1,7 @@
 //! Delivers commands and replies between agents and daemons, with latency and TCP retransmission.
 
 use maestro::agent::Batch;
-use maestro::ldmsd::Command;
+use maestro::ldmsd::{Command, Verb};
 use maestro::simulation::daemon::{Reply, directory_text};
 use maestro::util::Name;
 
@@ -137,6 +137,13 @@ impl World {
     pub(super) fn record_executed(&mut self, daemon: &Name, command: &Command, reply: &Reply) {
         if reply.code == 0 {
             self.executed.entry(daemon.clone()).or_default().push(command.clone());
+        }
+        if command.verb == Verb::Config
+            && let Some(process) = self.network.daemon(&self.hosts[daemon])
+        {
+            for set in process.directory_sets(self.network.now_us) {
+                self.history.shapes.entry(set.schema.clone()).or_default().insert((set.digest(), set.data_size_bytes));
+            }
         }
     }
 

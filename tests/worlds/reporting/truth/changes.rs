@@ -11,6 +11,8 @@ use crate::harness::scenarios::name;
 #[serde(remote = "NodeImage")]
 struct NodeImageText {
     added_metrics: u32,
+    #[serde(skip)]
+    added_bytes: u32,
     revision: u32,
 }
 
@@ -41,8 +43,8 @@ pub(super) enum Change {
     Outage(&'static str),
 }
 
-const MORE_METRICS: NodeImage = NodeImage { added_metrics: 1, revision: 0 };
-const RENAMED_METRIC: NodeImage = NodeImage { added_metrics: 0, revision: 1 };
+const MORE_METRICS: NodeImage = NodeImage { added_metrics: 1, added_bytes: 0, revision: 0 };
+const RENAMED_METRIC: NodeImage = NodeImage { added_metrics: 0, added_bytes: 0, revision: 1 };
 
 /// Their number has no factor in common with the numbers of versions and variants, which the seed also selects.
 pub(super) const CHANGES: [Change; 29] = [

@@ -5,7 +5,7 @@ use maestro::ldmsd::{LdmsVersion, Verb};
 use maestro::report::catalog::events::daemons::FileColumnsChanged;
 use maestro::report::catalog::metric_sets::NotVerified;
 use maestro::report::status::Verdict;
-use maestro::simulation::daemon::{Conditions, NodeImage};
+use maestro::simulation::daemon::Conditions;
 
 use super::changes::Change;
 use super::site::{Site, YAML, nodes};
@@ -89,14 +89,14 @@ fn policy_that_only_a_future_job_can_match_is_not_verified_for_those_nodes() {
 }
 
 #[test]
-fn restart_that_changes_the_columns_of_a_file_is_logged_with_the_old_ones() {
+fn edit_that_changes_the_columns_of_a_file_is_logged_with_the_old_ones() {
     use_variants(&[Variant::Aliased]);
     let mut site = running(YAML);
-    site.apply(Change::Image(6, NodeImage { added_metrics: 0, revision: 1 }));
+    site.apply(Change::Outage("top"));
     site.run(20);
     assert_eq!(site.world.history.count::<FileColumnsChanged>(), 0);
 
-    site.apply(Change::Outage("top"));
+    site.apply(Change::Edit("memory: { schema: memory,", "memory: { metrics: [ metric_4 ], schema: memory,"));
     site.run(30);
 
     let [changed] = site.world.history.reported::<FileColumnsChanged>()[..] else { panic!("expected one event") };

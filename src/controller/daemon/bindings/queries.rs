@@ -1,0 +1,106 @@
+//! Decides what to query while a policy waits for a set, and reads the lists that no sampler reports.
+//!
+//! ldmsd first fetches a set a second after its lookup. A policy that is bound within that second loses no row.
+
+use std::collections::{BTreeSet, HashMap};
+use std::time::Duration;
+
+use crate::agent::Scope;
+use crate::controller::daemon::polling::{COOLDOWN_PER_ENTRY, UNREADY_POLL_INTERVAL, scope_of_producers};
+use crate::controller::facts::metric_lists::Shape;
+use crate::controller::facts::view::offered_sets;
+use crate::desired::boosts_in;
+use crate::ldmsd::Observation;
+use crate::ldmsd::status::SetInfo;
+use crate::util::time::times;
+use crate::util::{MonoTime, Name};
+
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(25);
+/// The polls slow down to this fraction of the time since the last change.
+const SLOWDOWN_DIVISOR: u32 = 10;
+/// A node can return with another list between two reports, so the directory is read again: this often for each set.
+const LISTING_INTERVAL_PER_SET: Duration = Duration::from_millis(2);
+const MIN_LISTING_INTERVAL: Duration = Duration::from_secs(5);
+/// A directory is read this many times as often while it lacks a set.
+const URGENT_SPEEDUP: u32 = 20;
+/// An entry has about 500 bytes, and a response of more than 64 MiB ends the connection.
+const MAX_SETS_FOR_LISTING: usize = 60_000;
+
+/// What the last reconciliation is waiting for.
+#[derive(Debug, Default)]
+pub(super) struct Awaited {
+    pub(super) producers: BTreeSet<Name>,
+    /// A policy has yet to report the metrics of its first set.
+    pub(super) policies: bool,
+    /// Only the aggregator's directory shows the lists of some ready sets.
+    pub(super) listing: bool,
+    /// The last directory lacks some of these.
+    pub(super) has_unlisted: bool,
+    /// Temporary updaters wait for the polls, which therefore do not slow down.
+    pub(super) is_urgent: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Queries {
+    pub(super) awaited: Awaited,
+    /// The shapes in the aggregator's directory, by set name.
+    listed: HashMap<String, Option<Shape>>,
+    listed_at: Option<MonoTime>,
+    /// The offered and the ready sets of the awaited producers, and the running temporary updaters.
+    progress: (Vec<(usize, usize)>, Vec<Name>),
+    progressed_at: MonoTime,
+    polled_at: MonoTime,
+}
+
+impl Queries {
+    /// Returns `None` for a set that the last directory did not cover.
+    pub(super) fn listed(&self, set: &str) -> Option<Option<Shape>> {
+        self.listed.get(set).copied()
+    }
+
+    pub(super) fn record_directory(&mut self, directory: Vec<SetInfo>, observed: &Observation) {
+        let ready = observed.producers.values().flat_map(|producer| producer.ready_sets());
+        let entries = directory.into_iter().map(|set| (Shape::of_entry(&set), set.name));
+        self.listed = ready.map(|set| (set.to_owned(), None)).chain(entries.map(|(shape, set)| (set, shape))).collect();
+    }
+
+    /// Returns the query that is due, if any, and when to ask again. A query that `follows_changes` is always due.
+    pub(super) fn take_due(
+        &mut self,
+        observed: &Observation,
+        follows_changes: bool,
+        now: MonoTime,
+    ) -> (Option<Scope>, Option<MonoTime>) {
+        let Awaited { producers, policies, .. } = &self.awaited;
+        let listing_at = self.next_listing_at(observed, now);
+        if producers.is_empty() && !policies && listing_at.is_none_or(|time| now < time) {
+            return (None, listing_at);
+        }
+        let found = producers.iter().filter_map(|name| observed.producers.get(name));
+        let counts: Vec<_> = found.map(|producer| (producer.sets.len(), producer.ready_sets().count())).collect();
+        let cooldown = times(COOLDOWN_PER_ENTRY, counts.iter().map(|(offered, _)| 1 + offered).sum());
+        let running = boosts_in(observed).filter(|boost| boost.running).map(|boost| boost.name.clone());
+        let progress = (counts, running.collect());
+        if self.progress != progress || self.awaited.is_urgent {
+            (self.progress, self.progressed_at) = (progress, now);
+        }
+        let interval = ((now - self.progressed_at) / SLOWDOWN_DIVISOR).clamp(MIN_POLL_INTERVAL, UNREADY_POLL_INTERVAL);
+        let pause = interval.max(cooldown);
+        let copies = listing_at.is_some_and(|time| time <= now);
+        if !follows_changes && !copies && now < self.polled_at + pause {
+            return (None, listing_at.into_iter().chain([self.polled_at + pause]).min());
+        }
+        self.polled_at = now;
+        if copies {
+            self.listed_at = Some(now);
+        }
+        (Some(Scope { policies: true, copies, ..scope_of_producers(producers.clone(), observed) }), Some(now + pause))
+    }
+
+    fn next_listing_at(&self, observed: &Observation, now: MonoTime) -> Option<MonoTime> {
+        let sets = self.awaited.listing.then(|| offered_sets(observed)).filter(|sets| *sets <= MAX_SETS_FOR_LISTING)?;
+        let interval = times(LISTING_INTERVAL_PER_SET, sets).max(MIN_LISTING_INTERVAL);
+        let interval = if self.awaited.has_unlisted { interval / URGENT_SPEEDUP } else { interval };
+        Some(self.listed_at.map_or(now, |time| time + interval))
+    }
+}

@@ -1,0 +1,27 @@
+//! The containers that maestro has derived from a configured one.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::util::{Name, NameSet, serde_hostlist};
+
+/// A container for the nodes whose metrics differ from those in the configured container of a storage policy.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DerivedContainer {
+    /// The configured policy.
+    pub policy: Name,
+    pub schema: String,
+    pub container: String,
+    /// Whether each array takes one column, because the arrays differ in length.
+    pub packs_arrays: bool,
+    /// The nodes whose rows it gets now.
+    #[serde(with = "serde_hostlist")]
+    pub nodes: NameSet,
+}
+
+impl fmt::Display for DerivedContainer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of {} in container {}", self.schema, self.nodes.excerpt(), self.container)
+    }
+}
