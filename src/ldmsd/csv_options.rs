@@ -196,6 +196,15 @@ pub(crate) fn are_proven(options: &str, version: LdmsVersion) -> bool {
     is_visible && has("path=") && !has("container=") && find_mistake(options, &[], version).is_none()
 }
 
+/// Returns whether a running store_csv with these options starts a new file for each policy. LDMS 4.4 also runs after
+/// it has rejected its rollover.
+pub(crate) fn rolls_over(options: &str, version: LdmsVersion) -> bool {
+    let is_literal = |option| value_in(options, option).is_some_and(|text| !text.has_variable());
+    let is_proven =
+        || is_literal("rolltype") && is_literal("rollover") && find_mistake(options, &[], LdmsVersion::V45).is_none();
+    value_in(options, "rolltype").is_some() && (version != LdmsVersion::V44 || is_proven())
+}
+
 /// Returns whether store_csv may reject a rollover that only ldmsd can see, and survives a reload with these options.
 pub(crate) fn hides_rollover(options: &str) -> bool {
     let words = || options.split_whitespace().map(|word| word.split_once('=').unwrap_or((word, "")));

@@ -5,14 +5,16 @@
 //!
 //! | File | Job |
 //! |---|---|
-//! | [`round`] | Goes through the configured policies at each reconciliation |
+//! | [`round`], [`following`] | Go through the configured policies at each reconciliation |
 //! | [`offers`] | Groups the offered sets by their lists |
 //! | [`containers`] | Decides which policy and container each list gets |
 //! | [`steps`] | Binds one policy |
 //! | [`lookups`] | Orders the lookups of a producer whose first set has another list |
-//! | [`queries`] | Polls what a binding waits for, and reads the lists that no sampler reports |
+//! | [`awaiting`], [`queries`] | Poll what a binding waits for, and read the lists that no sampler reports |
 
+mod awaiting;
 mod containers;
+mod following;
 mod lookups;
 mod offers;
 mod queries;
@@ -24,6 +26,8 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use self::containers::Records;
 use self::lookups::Lookups;
 use self::queries::Queries;
+pub(in crate::controller) use self::queries::UnreportedSet;
+pub(super) use self::round::Mode;
 use self::round::Round;
 use super::stores::StoreState;
 use super::{ReconcileOutcome, Reconciler};
@@ -91,6 +95,11 @@ impl Followed {
 }
 
 impl Bindings {
+    /// Returns the state for the next process of the aggregator.
+    pub(super) fn after_restart(self) -> Bindings {
+        Bindings { queries: self.queries.after_restart(), ..Bindings::default() }
+    }
+
     pub(in crate::controller) fn followed(&self) -> &BTreeMap<Name, Followed> {
         &self.followed
     }
@@ -128,7 +137,7 @@ impl Reconciler {
         site: &IndexedCluster,
         lists: ListContext<'_>,
         config: &mut DaemonConfig,
-        is_paused: bool,
+        mode: Mode,
         outcome: &mut ReconcileOutcome,
         now: Now,
     ) {
@@ -149,7 +158,7 @@ impl Reconciler {
             last_applied: &self.last_applied,
             known,
             lists,
-            is_paused,
+            mode,
             now,
             held: BTreeSet::new(),
             records: Records { first_digests, columns, row_bytes },
@@ -183,6 +192,14 @@ impl Reconciler {
         if let Some(scope) = scope {
             self.add_query(scope, outcome);
         }
+    }
+
+    /// Takes the sets without a report from a survey. Returns whether there are any.
+    pub(in crate::controller) fn set_unreported(&mut self, sets: Vec<UnreportedSet>) -> bool {
+        let Some(bindings) = &mut self.stores.bindings else { return false };
+        let has_any = sets.iter().any(|set| set.is_advancing);
+        bindings.queries.set_unreported(sets);
+        has_any
     }
 
     pub(super) fn record_directory(&mut self, directory: Vec<SetInfo>) {

@@ -323,7 +323,7 @@ impl Boosts {
     }
 
     /// Returns when a boost for all sets of a producer starts, or has started.
-    pub(super) fn start_for_all_sets(&self, producer: &Name) -> Option<MonoTime> {
+    pub(in crate::controller) fn start_for_all_sets(&self, producer: &Name) -> Option<MonoTime> {
         self.of_new_copies(producer).filter(|boost| boost.is_for_all_sets()).map(Boost::starts_at).min()
     }
 

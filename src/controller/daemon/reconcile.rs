@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tracing::debug;
 
+use super::bindings::Mode;
 use super::gate::{GatedChanges, Needs, Reason, Span};
 use super::{Activity, PluginFault, ReconcileContext, ReconcileOutcome, Reconciler, read_back};
 use crate::agent::ApplyRequest;
@@ -80,7 +81,8 @@ impl Reconciler {
         outcome.requeue_by(self.boosts.next_deadline(now.mono));
 
         let (mut config, withheld) = self.desired_state(site, schedule, &assignment, suspected_policies, outcome, now);
-        self.follow_lists(site, context.lists, &mut config, is_paused, outcome, now);
+        let mode = if is_paused { Mode::Paused } else { Mode::Acting };
+        self.follow_lists(site, context.lists, &mut config, mode, outcome, now);
         self.match_listeners(site, context.open_listeners, &mut config, outcome, now);
         self.review_record(&config, outcome, now);
         self.sampling.set_plugins(samplers(&config, &self.observed, self.numbering), now.mono);

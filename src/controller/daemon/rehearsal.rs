@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::bindings::Mode;
 use super::{ListContext, ReconcileOutcome, Reconciler};
 use crate::controller::daemon::open_listeners::OpenListeners;
 use crate::controller::facts::finding::Finding;
@@ -40,7 +41,7 @@ impl Reconciler {
         let outcome = &mut ReconcileOutcome::default();
         let (mut config, withheld) =
             self.desired_state(site, schedule, &assignment, &SuspectedPolicies::new(), outcome, now);
-        self.follow_lists(site, lists, &mut config, true, outcome, now);
+        self.follow_lists(site, lists, &mut config, Mode::Preview, outcome, now);
         self.match_listeners(site, open_listeners, &mut config, outcome, now);
         self.review_record(&config, outcome, now);
         let findings = self.findings(site, &config, withheld, incompatible_aggregators);

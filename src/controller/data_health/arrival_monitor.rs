@@ -14,6 +14,7 @@ mod responses;
 mod stalled_sets;
 mod undelivered_sets;
 mod unfetched_sets;
+mod unreported_sets;
 mod unstored_samples;
 
 pub(in crate::controller) use comparison::{ArrivedSets, surveyed_copies};
@@ -36,7 +37,7 @@ use self::unfetched_sets::UnfetchedSets;
 use self::unstored_samples::UnstoredSamples;
 use crate::config::model::MessagingService;
 use crate::config::model::Routes;
-use crate::controller::daemon::Reconciler;
+use crate::controller::daemon::{Reconciler, UnreportedSet};
 use crate::controller::data_health::{Cause, Missing, MissingSets, group_by_cause, producer_limits};
 use crate::controller::facts::copies::Columns;
 use crate::controller::facts::finding::Finding;
@@ -152,6 +153,7 @@ pub(in crate::controller) struct Evaluation {
     pub(in crate::controller) groups_to_replan: BTreeSet<Name>,
     /// The columns to record for each aggregator that has begun or ceased to write to a table.
     pub(in crate::controller) changed_columns: Vec<(Name, Columns)>,
+    pub(in crate::controller) unreported: Vec<(Name, Vec<UnreportedSet>)>,
     /// The derived containers of each storing aggregator.
     pub(in crate::controller) containers: Vec<(Name, Vec<DerivedContainer>)>,
     /// The storage policies of each aggregator that refuse all current metrics.
@@ -390,6 +392,7 @@ impl ArrivalMonitor {
         events.extend(self.unstored_samples.update(state, &arrived, recovered_at, self.unseen_until, now));
         let groups_to_replan = self.replace_limits(state, limits);
         self.last_evaluated_at = now.mono;
+        let unreported = unreported_sets::find(state, &arrived);
         let containers = derived_containers::find(state, &arrived, &mut events);
         let arrived = arrived.into_iter().map(|(group, sets)| (group.clone(), sets)).collect();
         Evaluation {
@@ -402,6 +405,7 @@ impl ArrivalMonitor {
             stuck,
             groups_to_replan,
             changed_columns,
+            unreported,
             containers,
             refusing_policies,
         }

@@ -72,25 +72,24 @@ pub(in crate::controller) fn at_reconnection(
     since: MonoTime,
     now: Now,
 ) -> Option<WallTime> {
+    at_disconnection(state, daemon, since, now).filter(|_| !has_second_path(state, daemon))
+}
+
+/// Returns the answer for the sets behind a connection that restarts now. Only a boost for all of them shows that they
+/// owe a sample. One for some sets resumes afterwards, and fetches these.
+pub(in crate::controller) fn at_restart(state: &ClusterState, connection: &Connection, now: Now) -> Option<WallTime> {
+    let source = &state.producer_of(connection)?.daemon;
+    let boosted_at = state.daemons.boosts(&connection.aggregator)?.start_for_all_sets(&connection.producer);
+    let is_settled = boosted_at.is_none_or(|time| now.mono < time) && !has_second_path(state, source);
+    is_settled.then(|| at_stop(state, source, now.mono, now))
+}
+
+fn has_second_path(state: &ClusterState, daemon: &Name) -> bool {
     let own = state.site.relations.group_of(daemon);
     let feeds_daemon = |group: &Name| {
         own.is_some_and(|own| own == group || state.site.groups_downstream_of(state.members(group)).contains(own))
     };
-    if state.planners.iter().any(|(group, planner)| planner.has_overlap() && feeds_daemon(group)) {
-        return None;
-    }
-    at_disconnection(state, daemon, since, now)
-}
-
-/// Returns the answer for the sets of `source`, if `aggregator` is told now to reconnect to it.
-pub(in crate::controller) fn at_restart(
-    state: &ClusterState,
-    aggregator: &Name,
-    source: &Name,
-    now: Now,
-) -> Option<WallTime> {
-    settled_path(state, aggregator, now)?;
-    at_reconnection(state, source, now.mono, now)
+    state.planners.iter().any(|(group, planner)| planner.has_overlap() && feeds_daemon(group))
 }
 
 /// Returns the answer for an aggregator from which the downstream level was told at `since` to disconnect.

@@ -130,6 +130,11 @@ impl Controller {
                 self.checkpoint.record_daemon(&self.state.site, &self.state.daemons, &aggregator, Activity::Busy);
             }
         }
+        for (aggregator, sets) in evaluation.unreported {
+            if self.state.daemons.get_mut(&aggregator).is_some_and(|daemon| daemon.set_unreported(sets)) {
+                self.scheduler.reconcile_by(&aggregator, now.mono, "some of its metric sets have no report");
+            }
+        }
         for (aggregator, containers) in evaluation.containers {
             if let Some(reconciler) = self.state.daemons.get_mut(&aggregator) {
                 reconciler.set_containers(containers);

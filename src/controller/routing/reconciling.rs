@@ -111,9 +111,10 @@ impl Controller {
     }
 
     fn on_reconnected_for_lookup(&mut self, store: &Name, producer: &Name, now: Now) {
-        let Some(config) = self.state.producer_of(&Connection::new(store, producer)) else { return };
+        let connection = Connection::new(store, producer);
+        let Some(config) = self.state.producer_of(&connection) else { return };
         let (source, is_advertised) = (config.daemon.clone(), config.is_advertised());
-        let served_until = served_ticks::at_restart(&self.state, store, &source, now);
+        let served_until = served_ticks::at_restart(&self.state, &connection, now);
         let moving =
             Moving { from: store.clone(), to: store.clone(), producers: [producer.clone()].into_iter().collect() };
         self.apply_boosts(boosting::for_move(&self.state, MovePhase::Lost, &moving, served_until), now);

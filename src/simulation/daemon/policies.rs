@@ -23,7 +23,7 @@ pub(super) struct Policy {
     /// Whether `store_time_stats` was queried for this policy by name. That leaks a reference, so the policy can no
     /// longer be deleted (measured on all versions).
     has_leaked_reference: bool,
-    /// The regular expressions for producer names, in the order in which they were added.
+    /// The regular expressions for producer names, the newest first.
     producers: Vec<String>,
     metrics: Vec<String>,
     /// The digest of the first set that the policy has accepted.
@@ -288,7 +288,7 @@ impl Daemon {
         let policy = self.policy_mut(attributes, "strgp_prdcr_add", MISSING)?;
         policy.check_stopped()?;
         regular_expression(regex).map_err(|error| misread_as_errno(error.code))?;
-        policy.producers.push(regex.to_owned());
+        policy.producers.insert(0, regex.to_owned());
         Ok(Reply::ok())
     }
 

@@ -88,6 +88,8 @@ fn stores_that_cannot_store_all_data() {
     let two_kinds = CLUSTER
         .replace("  - daemons: *samplers\n    plugins: [ meminfo1 ]", "  - { daemons: 'sampler-[1-2]', plugins: [ meminfo1 ] }\n  - { daemons: 'sampler-[3-4]', plugins: [ m2 ] }")
         .replace("plugins:\n  meminfo1", "plugins:\n  m2: { name: meminfo, interval: 1s, config: { schema: meminfo, metrics: MemFree } }\n  meminfo1");
+    assert_eq!(diagnostics_of(&two_kinds), [], "store_csv gets a container for each list");
+    let two_kinds = two_kinds.replace("store_csv", "store_flatfile");
     assert_cases(
         "doubts/decomposition",
         &[

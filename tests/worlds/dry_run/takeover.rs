@@ -99,7 +99,7 @@ const EDITS: [(&str, &str); 12] = [
     ("/data", "/other"),
 ];
 
-fn preview(world: &mut World) -> impact::Takeover {
+pub(crate) fn preview(world: &mut World) -> impact::Takeover {
     let (now, now_us, numbering) = (world.now(), world.now_us(), world.numbering());
     let mut rehearsal = Rehearsal::new(Arc::clone(&world.cluster), now);
     for target in rehearsal.targets() {

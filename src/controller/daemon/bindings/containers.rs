@@ -42,7 +42,7 @@ pub(super) struct Family<'a> {
     /// The owner on another member of the group.
     pub(super) owner_elsewhere: Option<u64>,
     pub(super) members: BTreeMap<Place, Member<'a>>,
-    /// The shapes on the samplers that are up, whichever aggregator they reach.
+    /// The shapes on the samplers that are running, whichever aggregator they reach.
     pub(super) live: Vec<Shape>,
     pub(super) offers: &'a Offers<'a>,
     /// The lists whose producer is reconnecting, and so offers nothing for a moment.
@@ -155,6 +155,8 @@ impl Family<'_> {
         };
         if is_narrowed(member.found) {
             Some(Step::Bind(digest))
+        } else if self.contradicts(member, digest, bound.is_some()) {
+            None
         } else if member.is_as_desired {
             bound.map_or(digests.iter().eq([&digest]), |bound| bound == digest).then_some(run)
         } else {
@@ -162,9 +164,25 @@ impl Family<'_> {
         }
     }
 
+    /// Returns whether a member reports other metrics than a list has. It may have bound to the last copy of a set whose
+    /// node has since booted with that list. Until the names have been read, it must differ from all other lists.
+    pub(super) fn contradicts(&self, member: &Member<'_>, digest: u64, is_verified: bool) -> bool {
+        let ObservedPolicy { name, metrics, .. } = member.found;
+        if !member.is_own || metrics.is_empty() || !self.selection.is_empty() {
+            return false;
+        }
+        let others = self.members.values().map(|other| other.found).filter(|other| other.name != *name);
+        match self.names.get(&digest) {
+            Some(names) => names != metrics,
+            None => {
+                !is_verified && others.map(|other| &other.metrics).chain(self.names.values()).any(|own| own == metrics)
+            }
+        }
+    }
+
     /// Returns the list to which a member is bound: from the record, or from the metrics that it reports.
     fn bound_list(&self, place: Place, records: &mut Records<'_>) -> Option<u64> {
-        let Member { found, is_own, .. } = self.members.get(&place).filter(|member| !is_narrowed(member.found))?;
+        let member @ Member { found, is_own, .. } = self.members.get(&place).filter(|own| !is_narrowed(own.found))?;
         if let Some(digest) = records.first_digests.get(&found.name) {
             return Some(*digest);
         }
@@ -173,7 +191,8 @@ impl Family<'_> {
         }
         let fits = |shape: &Shape| shape.may_have(&found.metrics, self.names);
         let fitting: BTreeSet<u64> = self.shapes().filter(fits).map(|shape| shape.digest).collect();
-        let digest = *fitting.first().filter(|_| fitting.len() == 1)?;
+        let digest =
+            *fitting.first().filter(|digest| fitting.len() == 1 && !self.contradicts(member, **digest, false))?;
         let is_expected = records.columns.get(&self.table_of(place)) == Some(&digest);
         (*is_own || is_expected || self.names.contains_key(&digest)).then(|| {
             records.first_digests.insert(found.name.clone(), digest);
@@ -204,6 +223,7 @@ impl Family<'_> {
     fn refuses_all(&self, member: &Member<'_>) -> bool {
         let taken = &member.found.metrics;
         let is_refused = |shape: Shape| match (self.names.get(&shape.digest), member.is_own) {
+            _ if self.has_derived_policy(shape.digest) => true,
             (Some(names), true) => names != taken,
             (Some(names), false) => !taken.iter().all(|metric| names.contains(metric)),
             (None, _) => false,
@@ -213,7 +233,8 @@ impl Family<'_> {
 
     /// Chooses the owner of a container without rows. The only list becomes the owner once the policy has met it.
     fn choose_owner(&self, digests: &BTreeSet<u64>, records: &mut Records<'_>) -> Option<u64> {
-        let is_derived = |digest: u64| self.members.keys().flatten().any(|suffix| suffix.is_for(digest));
+        let had_table = |digest| records.columns.contains_key(&self.table_of(Some(Suffix::new(digest, false))));
+        let is_derived = |digest: u64| self.has_derived_policy(digest) || (self.keeps_owner && had_table(digest));
         let is_new = self.keeps_owner && !self.members.get(&None).is_some_and(Member::may_have_stored);
         let elsewhere = self.owner_elsewhere.filter(|_| is_new);
         if let (None, [only]) = (elsewhere, Vec::from_iter(digests).as_slice()) {
@@ -226,6 +247,10 @@ impl Family<'_> {
             records.columns.insert(self.table_of(None), owner);
         }
         Some(owner)
+    }
+
+    fn has_derived_policy(&self, digest: u64) -> bool {
+        self.members.keys().flatten().any(|suffix| suffix.is_for(digest))
     }
 
     fn place_of(&self, digest: u64, owner: Option<u64>, records: &Records<'_>) -> Place {

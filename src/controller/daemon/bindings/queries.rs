@@ -2,7 +2,8 @@
 //!
 //! ldmsd first fetches a set a second after its lookup. A policy that is bound within that second loses no row.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::agent::Scope;
@@ -25,6 +26,17 @@ const MIN_LISTING_INTERVAL: Duration = Duration::from_secs(5);
 const URGENT_SPEEDUP: u32 = 20;
 /// An entry has about 500 bytes, and a response of more than 64 MiB ends the connection.
 const MAX_SETS_FOR_LISTING: usize = 60_000;
+/// Longer than the gate takes to forget a failed attempt, so that a lasting doubt builds up no backoff.
+const DOUBT_DURATION: Duration = Duration::from_secs(12);
+
+/// A set on a storing aggregator whose sampler has no current report.
+#[derive(Debug)]
+pub(in crate::controller) struct UnreportedSet {
+    pub(in crate::controller) set: Arc<str>,
+    pub(in crate::controller) schema: Arc<str>,
+    /// It has got a new sample since the previous poll.
+    pub(in crate::controller) is_advancing: bool,
+}
 
 /// What the last reconciliation is waiting for.
 #[derive(Debug, Default)]
@@ -46,6 +58,12 @@ pub(super) struct Queries {
     /// The shapes in the aggregator's directory, by set name.
     listed: HashMap<String, Option<Shape>>,
     listed_at: Option<MonoTime>,
+    /// The sets that get samples although their sampler has no report, each with its schema.
+    unreported: HashMap<Arc<str>, Arc<str>>,
+    /// Their shapes when they were last listed, by schema. Unlike `listed`, they outlast a restart of the aggregator.
+    unreported_shapes: BTreeMap<Arc<str>, BTreeSet<Shape>>,
+    /// Until when only the directory counts for each set whose report a policy has contradicted.
+    doubted: BTreeMap<String, MonoTime>,
     /// The offered and the ready sets of the awaited producers, and the running temporary updaters.
     progress: (Vec<(usize, usize)>, Vec<Name>),
     progressed_at: MonoTime,
@@ -62,6 +80,48 @@ impl Queries {
         let ready = observed.producers.values().flat_map(|producer| producer.ready_sets());
         let entries = directory.into_iter().map(|set| (Shape::of_entry(&set), set.name));
         self.listed = ready.map(|set| (set.to_owned(), None)).chain(entries.map(|(shape, set)| (set, shape))).collect();
+        self.remember_unreported_shapes();
+    }
+
+    /// Takes the sets without a report from a survey. The last copy of a node that is off does not count.
+    pub(super) fn set_unreported(&mut self, sets: Vec<UnreportedSet>) {
+        let live = sets.into_iter().filter(|own| own.is_advancing || self.unreported.contains_key(&own.set));
+        self.unreported = live.map(|own| (own.set, own.schema)).collect();
+        self.unreported_shapes.clear();
+        self.remember_unreported_shapes();
+    }
+
+    fn remember_unreported_shapes(&mut self) {
+        for (set, schema) in &self.unreported {
+            if let Some(Some(shape)) = self.listed.get(&**set) {
+                self.unreported_shapes.entry(Arc::clone(schema)).or_default().insert(*shape);
+            }
+        }
+    }
+
+    pub(super) fn unreported_shapes(&self, schema: &str) -> impl Iterator<Item = Shape> {
+        self.unreported_shapes.get(schema).into_iter().flatten().copied()
+    }
+
+    /// Returns the state for the next process of the aggregator.
+    pub(super) fn after_restart(self) -> Queries {
+        Queries { unreported: self.unreported, unreported_shapes: self.unreported_shapes, ..Queries::default() }
+    }
+
+    pub(super) fn doubt(&mut self, set: &str, now: MonoTime) {
+        self.listed.remove(set);
+        self.doubted.insert(set.to_owned(), now + DOUBT_DURATION);
+    }
+
+    pub(super) fn is_doubted(&self, set: &str) -> bool {
+        self.doubted.contains_key(set)
+    }
+
+    /// Begins a reconciliation.
+    pub(super) fn reset(&mut self, now: MonoTime) {
+        self.doubted.retain(|_, until| now < *until);
+        self.awaited =
+            Awaited { listing: !self.unreported.is_empty() || !self.doubted.is_empty(), ..Awaited::default() };
     }
 
     /// Returns the query that is due, if any, and when to ask again. A query that `follows_changes` is always due.

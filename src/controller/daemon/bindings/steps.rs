@@ -1,9 +1,9 @@
 //! Takes one policy through its binding: it starts for one producer, is checked, and then gets all its producers.
 
 use super::Attempt;
+use super::containers::{Family, Place};
 use super::lookups::Target;
-use super::offers::Offers;
-use super::round::Round;
+use super::round::{Mode, Round};
 use crate::config::model::{MatchField, SetMatch};
 use crate::controller::facts::metric_lists::Shape;
 use crate::desired::{Binding, BoostConfig, PolicyWanted};
@@ -16,14 +16,19 @@ pub(super) struct Unbound<'a> {
     pub(super) wanted: &'a PolicyWanted,
     /// The configured policy.
     pub(super) origin: &'a Name,
-    pub(super) schema: &'a str,
+    pub(super) family: &'a Family<'a>,
+    pub(super) place: Place,
     pub(super) digest: u64,
-    pub(super) offers: &'a Offers<'a>,
 }
 
 impl Unbound<'_> {
     fn target(&self, set: &str) -> Target {
-        Target { configured: self.origin.clone(), schema: self.schema.into(), digest: self.digest, set: set.into() }
+        Target {
+            configured: self.origin.clone(),
+            schema: self.family.schema.into(),
+            digest: self.digest,
+            set: set.into(),
+        }
     }
 }
 
@@ -34,7 +39,7 @@ impl Round<'_> {
         if let Some(found) = self.observed.policies.get(name) {
             return self.check(unbound, found);
         }
-        let Unbound { offers, digest, .. } = *unbound;
+        let (offers, digest) = (unbound.family.offers, unbound.digest);
         let is_steady = |producer: &Name| !self.reconnections.is_restarting(producer);
         let direct =
             offers.sources(digest).find(|(from, set)| is_steady(from) && offers.first_ready(from) == Some(set));
@@ -67,12 +72,19 @@ impl Round<'_> {
         let Attempt { producer, digest } =
             self.bindings.attempts.get(&found.name).filter(|own| own.digest == unbound.digest)?;
         let selects = !unbound.wanted.policy.metrics.is_empty();
-        let has_met_set = !found.metrics.is_empty() && unbound.offers.first_ready(producer).is_some();
+        let has_met_set = !found.metrics.is_empty() && unbound.family.offers.first_ready(producer).is_some();
         if !has_met_set && found.running && self.bindings.lookups.is_active(producer) {
             return Some(Binding::Narrowed { producer: producer.clone(), has_set: false });
         }
-        let may_be = |shape: Shape| selects || shape.may_have(&found.metrics, self.lists.names);
-        if unbound.offers.bound_list(producer, may_be) != Some(*digest) {
+        let Unbound { family, place, .. } = unbound;
+        let is_contradicted = family.members.get(place).is_some_and(|own| family.contradicts(own, *digest, false));
+        let may_be = |shape: Shape| selects || shape.may_have(&found.metrics, family.names);
+        if is_contradicted || family.offers.bound_list(producer, may_be) != Some(*digest) {
+            let first = family.offers.first_ready(producer);
+            // The report says that this set has the list, so the aggregator may still hold an earlier copy.
+            if let Some((_, set)) = family.offers.sources(*digest).find(|(_, set)| has_met_set && Some(*set) == first) {
+                self.bindings.queries.doubt(set, self.now.mono);
+            }
             return None;
         }
         self.records.first_digests.insert(found.name.clone(), *digest);
@@ -82,7 +94,7 @@ impl Round<'_> {
 
     /// Lets a set with the list go first on a producer whose sets are about to be looked up. Returns whether there is one.
     fn order_first_lookups(&mut self, unbound: &Unbound<'_>) -> bool {
-        let Unbound { offers, schema, digest, .. } = *unbound;
+        let (Family { offers, schema, .. }, digest) = (unbound.family, unbound.digest);
         let is_due = |producer: &Name, set: &str| {
             let matches = |SetMatch { regex, field }: &SetMatch| {
                 let text = if *field == MatchField::Instance { set } else { schema };
@@ -95,7 +107,8 @@ impl Round<'_> {
         let is_first = |producer: &Name, set: &str| offers.unready[producer][0].0 == set;
         let Some((producer, set)) = sources.max_by_key(|(producer, set)| is_first(producer, set)) else { return false };
         let name = &unbound.wanted.policy.name;
-        if !is_first(producer, set) && !self.is_paused && self.bindings.lookups.may_order(name, self.now.mono) {
+        if !is_first(producer, set) && self.mode == Mode::Acting && self.bindings.lookups.may_order(name, self.now.mono)
+        {
             self.bindings.lookups.begin(producer, name, unbound.target(set), self.now);
             self.outcome.requeue_by(self.now.mono);
         }
@@ -105,9 +118,9 @@ impl Round<'_> {
     /// Restarts the smallest producer that has a set with the list, once that is due.
     fn reconnect_for(&mut self, unbound: &Unbound<'_>) {
         let Round { observed, view, now, .. } = *self;
-        let Some(assignment) = self.assignment.filter(|_| !self.is_paused) else { return };
+        let Some(assignment) = self.assignment.filter(|_| self.mode == Mode::Acting) else { return };
         let is_stopping = |producer: &Name| self.reconnections.is_restarting(producer);
-        let sources = unbound.offers.sources(unbound.digest).filter(|(producer, _)| {
+        let sources = unbound.family.offers.sources(unbound.digest).filter(|(producer, _)| {
             // A lookup that is under way has passed the names of some sets.
             assignment.started.contains(*producer)
                 && !assignment.awaited.contains(*producer)

@@ -85,7 +85,8 @@ pub(super) fn compare_with_upstream(
         has_lists: &|schema| state.plugin_stats.has_lists(schema),
         shape: &|sampler, set, schema| {
             let listed = || bindings().find_map(|(_, bindings)| bindings.listed_shape(set));
-            state.set_on(sampler, set, schema).map_or_else(listed, Shape::of_report)
+            let reported = || Shape::of_report(state.set_on(sampler, set, schema)?);
+            if state.daemons.is_up(sampler) { reported().or_else(listed) } else { listed().or_else(reported) }
         },
         metric_names,
         size_bytes: &|sampler, set, schema| Some(state.set_on(sampler, set, schema)?.size_bytes),

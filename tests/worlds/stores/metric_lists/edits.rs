@@ -1,10 +1,13 @@
 //! The settings of a policy and its store, and their changes, also hold for the derived policies.
 
 use maestro::ldmsd::{Attribute, Verb};
+use maestro::simulation::daemon::LdmsVersion;
 
-use super::{SITE, containers, mixed_containers, policies, restart_store, running, update};
+use super::{SITE, containers, mixed_containers, policies, restart_store, running, started, update};
+use crate::dry_run::takeover::preview;
 use crate::harness::clusters::read;
 use crate::harness::problems::problems;
+use crate::harness::variants::Variant;
 use crate::harness::world::SECOND_US;
 
 fn with(old: &str, new: &str) -> String {
@@ -40,6 +43,13 @@ fn files_that_roll_over_return_to_their_container_once_all_nodes_agree() {
 }
 
 #[test]
+fn rollover_that_ldms_4_4_rejects_keeps_the_lists_apart() {
+    let mut world = started(LdmsVersion::V44, Variant::Peers, &with("path: /data", "path: /data, rolltype: 2"));
+    update(&mut world, &[1, 2, 3, 4, 5, 6], 1);
+    assert!(policies(&mut world).iter().any(|policy| policy["container"] != "c"));
+}
+
+#[test]
 fn edit_includes_the_derived_policies() {
     let same = ["1 3 4 5 6: c", "2: c-*"];
     for (old, new, expected) in [
@@ -59,6 +69,20 @@ fn edit_includes_the_derived_policies() {
         assert_eq!(flushes, vec![new.contains("flush"); expected.len()], "{new}");
         assert_eq!(mixed_containers(&world).len(), usize::from(new.contains("decomposition")), "{new}");
     }
+}
+
+#[test]
+fn preview_shows_an_edit_of_a_policy_with_derived_ones() {
+    let mut world = running(&SITE.yaml());
+    update(&mut world, &[2], 1);
+    world.stop_maestro();
+    assert_eq!(preview(&mut world).changes, []);
+    world.configure(read(&with("container: c,", "container: d,")));
+    let changes = preview(&mut world).changes;
+    assert!(
+        changes.iter().any(|change| change.options.iter().any(|option| option.name == "container")),
+        "{changes:#?}"
+    );
 }
 
 #[test]

@@ -38,15 +38,19 @@ fn rolling_update_and_rollback_store_each_list_in_its_own_container() {
 
 #[test]
 fn new_list_costs_the_other_nodes_nothing_at_long_intervals() {
-    for seconds in [5, 10, 60] {
+    for (seconds, phase_ms) in
+        [5, 10, 20, 60].into_iter().flat_map(|seconds| [700, 2_500, 4_600].map(|ms| (seconds, ms)))
+    {
         let shape = Shape { interval_us: seconds * SECOND_US, ..SITE };
         let mut world = running(&shape.yaml());
-        shape.settle(&mut world, 700 * MS_US);
+        shape.settle(&mut world, phase_ms * MS_US);
         let begin_us = world.now_us();
+        world.kill(&name("node-2"));
+        world.run_for(shape.interval_us);
         update(&mut world, &[2], 1);
         world.run_for(6 * shape.interval_us);
         assert_eq!([1, 3, 4].map(|node| lost(&world, node, begin_us, shape.interval_us)), [0; 3], "{seconds} s");
-        assert_eq!(lost(&world, 2, begin_us + 2 * shape.interval_us, shape.interval_us), 0, "{seconds} s");
+        assert_eq!(lost(&world, 2, begin_us + 3 * shape.interval_us, shape.interval_us), 0, "{seconds} s");
         assert_eq!(world.samples_doubled(begin_us), [""; 0], "{seconds} s");
     }
 }
@@ -118,6 +122,48 @@ fn lists_that_differ_from_the_first_day_are_all_stored() {
         assert_eq!(containers(&mut world), ["1 3 4 6: c", "2: c-*", "5: c-*"], "{version:?}");
         assert_eq!(mixed_containers(&world), [""; 0]);
     }
+}
+
+#[test]
+fn last_copy_of_a_node_binds_no_policy_to_its_previous_list() {
+    for version in VERSIONS {
+        let mut world = started(version, Variant::Peers, &SITE.yaml());
+        // Kernels 2 and 3 have equally many metrics.
+        update(&mut world, &[1, 2, 3], 2);
+        world.hang(&name("agg-1"));
+        world.reboot_with(&name("node-1"), kernel(3));
+        world.run_for(1_500 * MS_US);
+        world.resume(&name("agg-1"));
+        world.run_for(30 * SECOND_US);
+        assert_eq!(containers(&mut world), ["1: c-*", "2 3: c-*", "4 5 6: c"], "{version:?}");
+        assert_eq!(mixed_containers(&world), [""; 0], "{version:?}");
+    }
+}
+
+#[test]
+fn node_that_maestro_cannot_reach_gets_its_container() {
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&SITE.yaml()));
+    world.skip_convergence_check();
+    world.begin_samplers(Samplers::Undescribed);
+    SITE.settle(&mut world, 0);
+    world.cut(&name("node-1"), true);
+    update(&mut world, &[1], 1);
+    assert_eq!(containers(&mut world), ["1: c-*", "2 3 4 5 6: c"]);
+    restart_store(&mut world);
+    assert_eq!(containers(&mut world), ["1: c-*", "2 3 4 5 6: c"]);
+    assert_eq!(mixed_containers(&world), [""; 0]);
+}
+
+#[test]
+fn running_derived_policy_keeps_its_list_out_of_the_old_file_without_a_checkpoint() {
+    let mut world = running(&SITE.yaml());
+    update(&mut world, &[1, 2, 3, 4, 5, 6], 1);
+    world.stop_maestro();
+    world.entries = CheckpointEntries::default();
+    world.start_maestro();
+    world.run_for(15 * SECOND_US);
+    restart_store(&mut world);
+    assert_eq!(containers(&mut world), ["1 2 3 4 5 6: c-*"]);
 }
 
 #[test]
