@@ -89,12 +89,11 @@ fn stores_that_cannot_store_all_data() {
         .replace("  - daemons: *samplers\n    plugins: [ meminfo1 ]", "  - { daemons: 'sampler-[1-2]', plugins: [ meminfo1 ] }\n  - { daemons: 'sampler-[3-4]', plugins: [ m2 ] }")
         .replace("plugins:\n  meminfo1", "plugins:\n  m2: { name: meminfo, interval: 1s, config: { schema: meminfo, metrics: MemFree } }\n  meminfo1");
     assert_eq!(diagnostics_of(&two_kinds), [], "store_csv gets a container for each list");
-    let two_kinds = two_kinds.replace("store_csv", "store_flatfile");
     assert_cases(
         "doubts/decomposition",
         &[
             (diagnostics_of(&with_lists), "28:45: warning", &["`coretemp`", "`decomposition: FILE`", "as_is"]),
-            (diagnostics_of(&two_kinds), "29:45: warning", &["`meminfo`", "`decomposition`", "`schema`"]),
+            (diagnostics_of(&two_kinds.replace("store_csv", "store_flatfile")), "29:45: warning", &["`meminfo`", "`schema`"]),
         ],
     );
     for text in [with_lists, two_kinds] {

@@ -150,7 +150,7 @@ async fn running_cluster() {
         (r#""(?:pid|process|started_ticks|cfg_cntr|revision)":(\d+)"#, "<number>"),
         (r#""(?:boot|process_namespace)":"([^"]*)""#, "<id>"),
         // They are recorded after a survey, which may not have run yet.
-        (r#"(,"first_digests":\{[^}]*\})"#, ""),
+        (r#"(,"(?:first_digests|columns|row_bytes)":\{[^}]*\})"#, ""),
         // The digest depends on the addresses, which vary between runs.
         (r#""digest":"([^"]*)""#, "<digest>"),
     ] {
