@@ -18,6 +18,8 @@ pub(super) enum ConnectFailure {
     AuthConfig(#[from] AuthConfigError),
     #[error(transparent)]
     Client(#[from] ClientError),
+    #[error("host name lookup failed, and an unknown ldmsd waits at the last address")]
+    UnknownProcess,
 }
 
 impl ConnectFailure {
@@ -43,7 +45,7 @@ impl ConnectFailure {
         match self {
             Self::AuthConfig(AuthConfigError::Munge(error)) if is_munge_unavailable(error) => FailureKind::LocalFault,
             Self::AuthConfig(AuthConfigError::Secret(_)) => FailureKind::LocalFault,
-            Self::AuthConfig(_) => FailureKind::Other,
+            Self::AuthConfig(_) | Self::UnknownProcess => FailureKind::Other,
             Self::Client(error) => classify(error),
         }
     }
@@ -58,7 +60,7 @@ impl ConnectFailure {
                 DownReason::Refused(down_cause(error))
             }
             Self::Client(error) => DownReason::Unreachable(down_cause(error)),
-            Self::AuthConfig(error) => DownReason::Unreachable(DownCause::Other(error.to_string())),
+            Self::AuthConfig(_) | Self::UnknownProcess => DownReason::Unreachable(DownCause::Other(self.to_string())),
         }
     }
 }
