@@ -283,6 +283,23 @@ async fn shared_login_outlives_a_restart_of_etcd() {
 }
 
 #[tokio::test]
+async fn denied_instance_gives_up_its_lease_and_joins_again_with_the_new_password() {
+    let etcd = Etcd::start_with_authentication().await;
+    let store = as_maestro(etcd.endpoint());
+    let membership = store.join("orion", &"node-1:4411".into(), Duration::from_secs(8)).unwrap();
+    let presence = membership.live.presence();
+    let is_alive = async || presence.borrow().is_valid().then_some(());
+    eventually("it is alive", TIMEOUT, is_alive).await;
+    let mut administrator = etcd.administrator().await;
+    administrator.user_change_password("maestro", "open barley").await.unwrap();
+    let has_no_lease = async || administrator.clone().leases().await.unwrap().leases().is_empty().then_some(());
+    eventually("its lease has expired", TIMEOUT, has_no_lease).await;
+    let login = login("maestro", "open barley");
+    store.reconfigure(&EtcdOptions { endpoints: vec![etcd.endpoint()], tls: None, login, file: None }).unwrap();
+    eventually("it is alive again", TIMEOUT, is_alive).await;
+}
+
+#[tokio::test]
 async fn instance_stays_alive_while_users_change() {
     let etcd = Etcd::start_with_jwt().await;
     // Each change of the users forces a new login, which hashes the password. That takes seconds on a busy machine.

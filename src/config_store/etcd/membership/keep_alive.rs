@@ -71,6 +71,8 @@ struct KeepAlive {
 enum Heartbeat {
     /// This instance has been registered since `since_revision`. `sent_at` is when the answered request was sent.
     Alive { since_revision: i64, live: Vec<LiveMember>, at_revision: i64, sent_at: LeaseInstant },
+    /// The live key still exists, but its lease was not renewed.
+    Unrenewed,
     /// The lease has expired, or the live key is missing or belongs to another process.
     Dead,
 }
@@ -161,12 +163,14 @@ impl KeepAlive {
         let mut newest_received_at = LeaseInstant::now();
         let mut valid_until = LeaseInstant::now();
         let mut problem = None;
+        // Many versions of etcd renew a lease without a login. A denied instance would then never give way to another.
+        let mut is_denied = false;
         let mut successor = pin!(successor::wait_for(self.watch_session.clone(), self.own.clone(), lease));
         loop {
             let result = tokio::select! {
                 live_key = &mut successor => return self.occupied_by(&live_key),
                 () = sleep_until(next), if heartbeats.len() < MAX_IN_FLIGHT => {
-                    heartbeats.spawn(heartbeat(Arc::clone(&self.etcd), self.own.clone(), lease));
+                    heartbeats.spawn(heartbeat(Arc::clone(&self.etcd), self.own.clone(), lease, !is_denied));
                     next = Instant::now() + self.lease / HEARTBEATS_PER_LEASE;
                     continue;
                 }
@@ -191,6 +195,7 @@ impl KeepAlive {
                     let live = newest.1.clone();
                     self.presence.send_replace(Presence::Present { since_revision, valid_until, live, problem: None });
                 }
+                Ok(Heartbeat::Unrenewed) => (is_denied, next) = (false, Instant::now()),
                 // An expired lease never becomes valid again, so the responses still in flight do not matter.
                 Ok(Heartbeat::Dead) => {
                     self.granted_lease_id = None;
@@ -199,6 +204,7 @@ impl KeepAlive {
                 }
                 Err(error) => {
                     tracing::debug!(%error, "cannot renew the etcd lease of this instance");
+                    is_denied |= matches!(error, StoreError::Denied { .. });
                     let reason = error.message_with_reload_hint();
                     self.presence.send_if_modified(|presence| match presence {
                         Presence::Present { problem, .. } => problem.replace(reason.clone()).as_ref() != Some(&reason),
@@ -218,14 +224,16 @@ impl KeepAlive {
     }
 }
 
-/// Renews the lease and reads which maestro instances are alive.
-async fn heartbeat(etcd: Arc<Session>, own: LocalMember, lease: i64) -> Result<Heartbeat, StoreError> {
+/// Reads which maestro instances are alive, and renews the lease in the same round trip if it `renews`.
+async fn heartbeat(etcd: Arc<Session>, own: LocalMember, lease: i64, renews: bool) -> Result<Heartbeat, StoreError> {
     let root = own.keys.live_keys_root();
     let key = own.live_key();
     let both = |client: Client| {
-        let renewed = renew(client.clone(), lease);
-        let found = read(client, root.clone());
-        async move { Ok((LeaseInstant::now(), tokio::try_join!(renewed, found)?)) }
+        let root = root.clone();
+        async move {
+            let renewed = async { Ok(renews && renew(client.clone(), lease).await?) };
+            Ok((LeaseInstant::now(), tokio::try_join!(renewed, read(client.clone(), root))?))
+        }
     };
     let position = etcd.timeline().position();
     let (sent_at, (is_renewed, found)) = etcd.call(both).await?;
@@ -238,6 +246,7 @@ async fn heartbeat(etcd: Arc<Session>, own: LocalMember, lease: i64) -> Result<H
             at_revision: response_revision(&found),
             sent_at,
         },
+        Some(_) if !renews => Heartbeat::Unrenewed,
         _ => Heartbeat::Dead,
     })
 }
