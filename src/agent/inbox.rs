@@ -18,6 +18,8 @@ pub(crate) struct Inbox {
     pub(crate) sections: Option<Sections>,
     /// The metric sets whose metric names are to be read.
     pub(crate) lookups: BTreeSet<String>,
+    /// The services whose message counts are to be read.
+    pub(crate) services: Vec<MessagingService>,
     /// The connection that `work` is meant for.
     pub(super) session: u64,
     pub(super) work: Work,
@@ -51,7 +53,6 @@ pub(super) struct SetListing {
     pub(super) include_stores: bool,
     pub(super) include_fetches: bool,
     pub(super) senders: Vec<Name>,
-    pub(super) services: Vec<MessagingService>,
 }
 
 impl Inbox {
@@ -62,11 +63,12 @@ impl Inbox {
             Message::LookUp { set } => {
                 self.lookups.insert(set);
             }
+            Message::CountMessages(services) => self.services = services,
             Message::QuerySets { session, sets, is_urgent } => {
                 self.add_work(session, Work { probe: SetProbe { sets, is_urgent }, ..Work::default() });
             }
-            Message::ListSets { session, stores, fetches, senders, services } => {
-                let listing = SetListing { include_stores: stores, include_fetches: fetches, senders, services };
+            Message::ListSets { session, stores, fetches, senders } => {
+                let listing = SetListing { include_stores: stores, include_fetches: fetches, senders };
                 self.add_work(session, Work { listing: Some(listing), ..Work::default() });
             }
             Message::ApplyRequest(request) => {

@@ -7,6 +7,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::query::message_counts::MessageCounts;
 use super::{Collected, Observed, Scope, Sections};
 use crate::config::model::MessagingService;
 use crate::desired::Change;
@@ -30,6 +31,8 @@ pub enum Message {
     },
     /// Read the metric names of a set, on a connection of its own. Success yields a [`Report::Metrics`].
     LookUp { set: String },
+    /// Read what these services have received, on a connection of its own. The result is a [`Report::Counts`].
+    CountMessages(Vec<MessagingService>),
     /// Query an aggregator for all metric sets that it collects. The result is a [`Report::Sets`].
     ListSets {
         session: u64,
@@ -40,8 +43,6 @@ pub enum Message {
         fetches: bool,
         /// The storage policies whose plugins are to report how many rows they have sent (`strgp_pi_stats`).
         senders: Vec<Name>,
-        /// The services that are to report what they have received (`stream_status`, `msg_stats`).
-        services: Vec<MessagingService>,
     },
     /// Apply changes. The result is a [`Report::Done`], before which the connection must get no further order.
     ApplyRequest(ApplyRequest),
@@ -66,6 +67,8 @@ pub struct ApplyRequest {
 pub enum Report {
     /// The result of a [`Message::LookUp`].
     Metrics(MetricList),
+    /// The result of a [`Message::CountMessages`].
+    Counts(MessageCounts),
     /// An aggregator has responded to its first probe. [`Report::Up`] or [`Report::Down`] follows.
     FirstResponse,
     /// The daemon is connected, authenticated and fully observed.

@@ -13,6 +13,7 @@ use crate::ldmsd::status::{DaemonVersion, ProducerCounts, SetInfo, SetMemory};
 use crate::ldmsd::{Attribute, Command, LdmsVersion, Numbering, Observation, Response, Verb};
 use crate::util::excerpt;
 
+pub mod message_counts;
 pub(super) mod metric_sets;
 pub(super) mod probe;
 
@@ -212,21 +213,10 @@ impl StatusQuery {
 
 /// Returns whether a command lists all objects of a kind, which can take seconds on a large aggregator.
 pub(super) fn lists_all_objects(command: &Command) -> bool {
-    use Verb::{
-        MsgStats, PlugnSets, PrdcrSetStatus, PrdcrStatus, StoreTimeStats, StreamStatus, UpdateTimeStats,
-        UpdtrMatchList, UpdtrStatus,
-    };
+    use Verb::{PlugnSets, PrdcrSetStatus, PrdcrStatus, StoreTimeStats, UpdateTimeStats, UpdtrMatchList, UpdtrStatus};
     matches!(
         command.verb,
-        PrdcrStatus
-            | PrdcrSetStatus
-            | UpdtrStatus
-            | UpdtrMatchList
-            | PlugnSets
-            | StoreTimeStats
-            | UpdateTimeStats
-            | StreamStatus
-            | MsgStats
+        PrdcrStatus | PrdcrSetStatus | UpdtrStatus | UpdtrMatchList | PlugnSets | StoreTimeStats | UpdateTimeStats
     ) && command.get(Attribute::Name).is_none()
         && command.get(Attribute::Instance).is_none()
 }

@@ -6,6 +6,7 @@
 use std::array;
 use std::collections::BTreeSet;
 use std::iter::Flatten;
+use std::mem::take;
 use std::sync::Arc;
 
 use super::daemon::Reply;
@@ -13,6 +14,7 @@ use crate::agent::{
     AgentSettings, Batch, ConnectionInfo, FailureKind, Inbox, LeaseCheck, Message, ReconnectBackoff, Report, Session,
     Silence, Target,
 };
+use crate::config::model::MessagingService;
 use crate::ldmsd::status::SetInfo;
 use crate::report::DownCause;
 use crate::report::DownReason;
@@ -21,6 +23,15 @@ use crate::util::{MonoTime, Shared};
 
 /// The reports (at most two) that one call of a [`VirtualAgent`] method produces for the controller.
 pub type Reports = Flatten<array::IntoIter<Option<Report>, 2>>;
+
+/// What a real agent reads on other connections than that of its session.
+#[derive(Debug, Default)]
+pub struct SideRequests {
+    /// The metric sets whose metric names are wanted.
+    pub lookups: BTreeSet<String>,
+    /// The services whose message counts are wanted.
+    pub services: Vec<MessagingService>,
+}
 
 #[derive(Debug)]
 pub struct VirtualAgent {
@@ -80,16 +91,16 @@ impl VirtualAgent {
         self.inbox.get_or_insert_default().push(message, lease);
     }
 
-    /// Passes the waiting messages to the session. Returns the metric sets that the caller must look up.
-    pub fn read_inbox(&mut self, now_us: u64) -> BTreeSet<String> {
-        let Some(mut inbox) = self.inbox.take() else { return BTreeSet::new() };
+    /// Passes the waiting messages to the session. Returns the requests that the caller must send itself.
+    pub fn read_inbox(&mut self, now_us: u64) -> SideRequests {
+        let Some(mut inbox) = self.inbox.take() else { return SideRequests::default() };
         if let Some(sections) = inbox.sections {
             self.target.sections = sections;
         }
-        let Some(session) = &mut self.session else { return BTreeSet::new() };
-        let lookups = std::mem::take(&mut inbox.lookups);
+        let Some(session) = &mut self.session else { return SideRequests::default() };
+        let requests = SideRequests { lookups: take(&mut inbox.lookups), services: take(&mut inbox.services) };
         session.on_inbox(*inbox, MonoTime::from_micros(now_us - self.origin_us));
-        lookups
+        requests
     }
 
     /// Returns the next commands to send, if any. Call this again after every input.

@@ -14,7 +14,7 @@ use regex::Regex;
 use serde_json::{Value, json};
 
 use crate::http::get;
-use crate::site::{SLOW_INTERVALS, Site, TIMEOUT, WITH_ETCD};
+use crate::site::{SLOW_INTERVALS, Site, TIMEOUT, WITH_ETCD, WITH_FILE};
 
 const ALERTS: &str = include_str!("../../config/alerts.yaml");
 const DASHBOARD: &str = include_str!("../../config/grafana.json");
@@ -226,4 +226,21 @@ async fn prometheus_finds_all_queried_metrics_and_alerts_on_no_aggregator() {
     until(&format!("{result} == 2")).await;
     until(&format!(r#"({conditions}) and on (code) maestro_conditions{{code="AGGREGATOR_DOWN"}}"#)).await;
     until(lost_samples).await;
+}
+
+#[tokio::test]
+async fn unanswered_request_for_message_counts_costs_only_the_counts() {
+    let site =
+        Site::of(&[("  - daemons: *first-level\n", "  - daemons: *first-level\n    subscribe: [ { stream: io } ]\n")])
+            .await;
+    let mut maestro = site.maestro(&WITH_FILE);
+    let counted = |status: &Status| {
+        let aggregators = status.groups.iter().flat_map(|group| &group.aggregators);
+        aggregators.filter(|each| each.subscriptions.iter().any(|own| own.received.is_some())).count()
+    };
+    maestro.until("all have counts", |status| counted(status) == 3).await;
+    site.sim_command("fault", &["agg-1", "--verb", "stream_status", "silent"]);
+    maestro.until("agg-1 has none", |status| counted(status) == 2).await;
+    let status = maestro.until_healthy().await;
+    assert!(counted(&status) == 2 && !maestro.log().contains("AGGREGATOR_DOWN"), "{}", maestro.log());
 }

@@ -2,8 +2,7 @@
 
 use super::{parse_json, set_memory_command};
 use crate::agent::Collected;
-use crate::config::model::MessagingService;
-use crate::ldmsd::status::{CollectedSet, MessageStats, StreamStats};
+use crate::ldmsd::status::CollectedSet;
 use crate::ldmsd::{Attribute, Command, Response, Verb};
 use crate::util::Name;
 
@@ -23,14 +22,12 @@ pub(super) fn parse_sets<'r>(responses: impl Iterator<Item = &'r Response>) -> V
     responses.filter_map(parse_json::<Vec<CollectedSet>>).flatten().collect()
 }
 
-/// Returns the queries for all collected metric sets, and optionally for their memory, writes and fetches, and for
-/// the counters of streams and messages.
+/// Returns the queries for all collected metric sets, and optionally for their memory, writes and fetches.
 pub(in crate::agent) fn commands_for_all(
     include_memory: bool,
     include_stores: bool,
     include_fetches: bool,
     senders: &[Name],
-    services: &[MessagingService],
 ) -> Vec<Command> {
     // `daemon_status` comes first because its timeout is short, so a daemon that hangs is noticed sooner.
     let mut commands = vec![Command::new(Verb::DaemonStatus)];
@@ -46,10 +43,6 @@ pub(in crate::agent) fn commands_for_all(
         commands.push(Command::new(Verb::UpdateTimeStats).with(Attribute::Summary, "true"));
     }
     commands.extend(senders.iter().map(|policy| Command::new(Verb::StrgpPiStats).with(Attribute::Name, policy)));
-    commands.extend(services.iter().map(|service| match service {
-        MessagingService::Streams => Command::new(Verb::StreamStatus),
-        MessagingService::Messages => Command::new(Verb::MsgStats),
-    }));
     commands
 }
 
@@ -57,18 +50,8 @@ pub(in crate::agent) fn commands_for_all(
 pub(in crate::agent) fn parse_all(commands: &[Command], responses: &[Response]) -> Option<Collected> {
     let responses_to = |verb| commands.iter().zip(responses).filter(move |(command, _)| command.verb == verb);
     let (_, sets) = responses_to(Verb::PrdcrSetStatus).next()?;
-    let streams = responses_to(Verb::StreamStatus).find_map(|(_, response)| parse_json(response));
-    let messages = responses_to(Verb::MsgStats).find_map(|(_, response)| parse_json(response));
-    let streams = streams.map(|StreamStats(streams)| (MessagingService::Streams, streams));
-    let messages = messages.map(|MessageStats(tags)| (MessagingService::Messages, tags));
-    let received = streams.into_iter().chain(messages).collect();
     if sets.is_too_large() {
-        return Some(Collected {
-            queried_sets: Some(Vec::new()),
-            is_too_large: true,
-            received,
-            ..Collected::default()
-        });
+        return Some(Collected { queried_sets: Some(Vec::new()), is_too_large: true, ..Collected::default() });
     }
     let senders = responses_to(Verb::StrgpPiStats)
         .filter_map(|(command, response)| Some((command.get(Attribute::Name)?.into(), response.json().ok()?)));
@@ -79,7 +62,6 @@ pub(in crate::agent) fn parse_all(commands: &[Command], responses: &[Response]) 
         stored: responses_to(Verb::StoreTimeStats).find_map(|(_, response)| parse_json(response)),
         fetches: responses_to(Verb::UpdateTimeStats).find_map(|(_, response)| parse_json(response)),
         senders: senders.collect(),
-        received,
         ..Collected::default()
     })
 }

@@ -163,7 +163,6 @@ impl Session {
             listing.include_stores && is_store_query_safe,
             listing.include_fetches,
             &listing.senders,
-            &listing.services,
         );
         Request { purpose: Purpose::SetListing, commands }
     }

@@ -510,13 +510,7 @@ fn busy_daemon_refuses_nothing_and_is_queried_in_full_afterwards() {
 #[test]
 fn listing_beyond_the_limit_is_reported_without_sets() {
     let mut fixture = Fixture::up();
-    let request = Message::ListSets {
-        session: SESSION,
-        stores: false,
-        fetches: false,
-        senders: Vec::new(),
-        services: Vec::new(),
-    };
+    let request = Message::ListSets { session: SESSION, stores: false, fetches: false, senders: Vec::new() };
     fixture.receive([request], &LeaseCheck::unlimited());
     fixture.send_batch();
     while fixture.in_flight[0].verb != Verb::PrdcrSetStatus {
@@ -531,13 +525,7 @@ fn set_memory_is_queried_once_a_minute_unless_a_set_is_not_ready() {
     for (state, queries) in [("READY", 2), ("START", 24)] {
         let mut fixture = Fixture { set_state: Some(state), ..Fixture::up() };
         for _ in 0..24 {
-            let request = Message::ListSets {
-                session: SESSION,
-                stores: false,
-                fetches: false,
-                senders: Vec::new(),
-                services: Vec::new(),
-            };
+            let request = Message::ListSets { session: SESSION, stores: false, fetches: false, senders: Vec::new() };
             fixture.receive([request], &LeaseCheck::unlimited());
             let report = fixture.until_report();
             assert!(matches!(&report, Report::Sets { collected, .. } if collected.memory.is_some()), "{report:?}");

@@ -45,7 +45,11 @@ impl Reconciler {
                     retain_prefixed(stored, prefix);
                 }
             }
-            Report::FirstResponse | Report::Metrics(_) | Report::Silence(_) | Report::Down { .. } => {}
+            Report::FirstResponse
+            | Report::Metrics(_)
+            | Report::Counts(_)
+            | Report::Silence(_)
+            | Report::Down { .. } => {}
         }
         event
     }

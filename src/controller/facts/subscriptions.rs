@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::view::DaemonView;
+use crate::agent::query::message_counts::MessageCounts;
 use crate::config::model::{MessagingService, Subscription};
 use crate::ldmsd::Observation;
 use crate::ldmsd::status::Received;
@@ -13,8 +14,6 @@ use crate::util::regex::Pattern;
 
 /// Publishers choose the tags, and an expression can match any number of them.
 const MAX_TAGS_PER_SUBSCRIPTION: usize = 20;
-
-type ReceivedByService = BTreeMap<MessagingService, BTreeMap<String, Received>>;
 
 /// Returns the services that a survey asks for their counters.
 pub(in crate::controller) fn services_to_query(
@@ -28,7 +27,7 @@ pub(in crate::controller) fn services_to_query(
 }
 
 /// Returns the subscriptions for which a survey has counters.
-pub(in crate::controller) fn surveyed(subscriptions: &[Subscription], received: &ReceivedByService) -> Vec<Subscribed> {
+pub(in crate::controller) fn surveyed(subscriptions: &[Subscription], received: &MessageCounts) -> Vec<Subscribed> {
     let count = |(kind, name): (SubscriptionKind, &str)| {
         let service =
             if kind == SubscriptionKind::Stream { MessagingService::Streams } else { MessagingService::Messages };

@@ -1,6 +1,7 @@
 //! Routes the checks of whether data arrives, and publishes the resulting conditions.
 
 use super::effects::Urgency;
+use crate::agent::query::message_counts::MessageCounts;
 use crate::agent::{Collected, Message};
 use crate::controller::daemon::Activity;
 use crate::controller::data_health::arrival_monitor::{Evaluation, Inquiry, Survey, SurveyRequest};
@@ -29,9 +30,6 @@ impl Controller {
         if ends_survey && reconciler.set_listing_too_large(collected.is_too_large) {
             self.scheduler.reconcile_by(aggregator, now.mono, "its findings have changed");
         }
-        if ends_survey && let Some(group) = self.state.site.group_of(aggregator) {
-            reconciler.set_subscriptions(subscriptions::surveyed(&group.subscriptions, &collected.received));
-        }
         if let Some(stats) = collected.fetches.take() {
             self.arrival_monitor.on_fetches_read(aggregator, stats, now.mono);
         }
@@ -50,6 +48,14 @@ impl Controller {
         self.schedule_routine_probe(aggregator);
         if ends_survey && let Some(evaluation) = self.arrival_monitor.on_response(&self.state, aggregator, now) {
             self.apply_evaluation(evaluation, now);
+        }
+    }
+
+    pub(super) fn on_messages_counted(&mut self, aggregator: &Name, counts: &MessageCounts) {
+        if let Some((group, reconciler)) =
+            self.state.site.group_of(aggregator).zip(self.state.daemons.get_mut(aggregator))
+        {
+            reconciler.set_subscriptions(subscriptions::surveyed(&group.subscriptions, counts));
         }
     }
 
@@ -92,13 +98,12 @@ impl Controller {
                 for SurveyRequest { aggregator, session, include_stores, include_fetches, senders, services } in
                     requests
                 {
-                    let message = Message::ListSets {
-                        session,
-                        stores: include_stores,
-                        fetches: include_fetches,
-                        senders,
-                        services,
-                    };
+                    if !services.is_empty() {
+                        let message = Message::CountMessages(services);
+                        self.actions.push(Action::Send { daemon: aggregator.clone(), message });
+                    }
+                    let message =
+                        Message::ListSets { session, stores: include_stores, fetches: include_fetches, senders };
                     self.actions.push(Action::Send { daemon: aggregator, message });
                 }
             }

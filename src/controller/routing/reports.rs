@@ -48,6 +48,7 @@ impl Controller {
                 self.arrival_monitor.on_metrics_read(list, now.mono);
                 self.queue_stores(now);
             }
+            Report::Counts(counts) => self.on_messages_counted(daemon, &counts),
             Report::Silence(silence) => self.on_responsiveness_changed(daemon, silence, now),
             Report::Down { reason, kind } => self.on_disconnected(daemon, reason, kind, now),
         }

@@ -117,13 +117,16 @@ impl World {
         let (now_us, may_send) = (self.now_us(), self.may_send());
         let Some(agent) = self.agents.get_mut(name) else { return };
         agent.may_send.store(may_send, Ordering::Relaxed);
-        let lookups = agent.inner.read_inbox(now_us);
+        let requests = agent.inner.read_inbox(now_us);
         let batch = agent.inner.next_batch(now_us);
         if let Some(at_us) = agent.inner.next_wake_us() {
             let connection = agent.connection;
             self.at(at_us, SimEvent::AgentTimer { daemon: name.clone(), connection });
         }
-        for set in lookups {
+        if !requests.services.is_empty() {
+            self.at(now_us + MS_US, SimEvent::Count { daemon: name.clone(), services: requests.services });
+        }
+        for set in requests.lookups {
             self.at(now_us + MS_US, SimEvent::LookUp { daemon: name.clone(), set });
         }
         if let Some(batch) = batch {

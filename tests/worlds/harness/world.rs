@@ -18,7 +18,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use maestro::agent::Batch;
-use maestro::config::model::{Cluster, Exemptions};
+use maestro::config::model::{Cluster, Exemptions, MessagingService};
 use maestro::controller::{CheckpointEntries, CheckpointWrite, Controller, Event, Now, Rebalance, Settings};
 use maestro::desired::Inventory;
 use maestro::ldmsd::decomposition::Decompositions;
@@ -153,6 +153,11 @@ pub(crate) enum SimEvent {
     LookUp {
         daemon: Name,
         set: String,
+    },
+    /// An agent reads the message counts.
+    Count {
+        daemon: Name,
+        services: Vec<MessagingService>,
     },
     Broken {
         daemon: Name,
@@ -482,6 +487,7 @@ impl World {
             | SimEvent::Broken { .. } => {}
             SimEvent::TakeoverDue { taken } => self.check_takeover(&taken),
             SimEvent::ReplacementDue { group, hung, hung_us } => self.check_replacement(&group, &hung, hung_us),
+            SimEvent::Count { daemon, services } => self.count_messages(daemon, &services),
             SimEvent::LookUp { daemon, set } => self.look_up(daemon, &set),
             SimEvent::LateReport(event) => self.deliver_event(event),
             SimEvent::BatchDue => self.deliver_batch(),
