@@ -78,8 +78,10 @@ impl Blockage {
         let is_upstream = context.daemon_of(producer) == Some(path.peer);
         let collecting = if is_upstream { Some(context.group) } else { context.site.group_of(path.peer) };
         let is_pushed = collecting.is_some_and(AggregatorGroup::has_push_updater);
+        // A connection that pushes the sets of an aggregator can close long after its last sample.
+        let closes_late = is_pushed && context.site.group_of(path.peer).is_some();
         let worked_until = path.view.and_then(|view| {
-            if view.is_dead() { Some(view.flow.since) } else { view.connection_since.filter(|_| !is_pushed) }
+            if view.is_dead() { Some(view.flow.since) } else { view.connection_since.filter(|_| !closes_late) }
         });
         let peer_up_since = context.views.up(path.peer).and_then(|view| view.since).unwrap_or_default();
         let since = path.view.filter(|view| view.is_dead()).and_then(|view| view.flow.pending_since).unwrap_or(now);
