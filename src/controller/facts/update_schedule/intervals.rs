@@ -10,7 +10,8 @@
 //! with a boost after the stop. Waiting for their ticks would store the faster sets twice meanwhile. The
 //! [`SlowSets`] of an `auto` updater trail for the same reason. So do those with unknown hints, once they have proved slow.
 
-use std::collections::BTreeMap;
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -31,10 +32,40 @@ struct TimedUpdater {
     ticks: Ticks,
     /// The schedules that an `auto` updater follows, as far as the configuration shows them.
     hinted: Vec<Ticks>,
+    hints: Hints,
     /// `None` if only the daemon can evaluate the expressions.
     coverage: Option<Coverage>,
     is_trailing: bool,
     slow_sets: SlowSets,
+}
+
+/// How far the configuration shows the update hints that an updater follows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Hints {
+    /// The updater follows none, or no set can be told from those of the described plugins.
+    Known,
+    /// Each source is described, but may run further plugins from a file of its own.
+    KnownFor { schemas: BTreeSet<String> },
+    /// Some source is not described, and its sets may have any schema.
+    Unknown,
+}
+
+impl Hints {
+    /// Judges the samplers whose sets reach a group.
+    fn of(site: &IndexedCluster, group: &AggregatorGroup) -> Hints {
+        let IndexedCluster { cluster, relations, .. } = site;
+        let own = group.aggregators.first().and_then(|member| relations.group_of(member));
+        let groups = own.into_iter().flat_map(|own| relations.all_upstream_groups(own).into_iter().chain([own]));
+        let producers = groups.filter_map(|name| cluster.groups.get(name)).flat_map(|group| group.producers.values());
+        let mut samplers =
+            producers.map(|producer| &producer.daemon).filter(|daemon| relations.group_of(daemon).is_none());
+        if samplers.any(|daemon| relations.sampler_groups_of(daemon).is_empty()) {
+            return Hints::Unknown;
+        }
+        let sampling = cluster.plugins.values().filter(|plugin| !plugin.stores());
+        let schemas: Option<_> = sampling.map(|plugin| plugin.schema().map(str::to_owned)).collect();
+        schemas.map_or(Hints::Known, |schemas| Hints::KnownFor { schemas })
+    }
 }
 
 /// When a group fetches one metric set.
@@ -59,8 +90,12 @@ impl TimedUpdater {
         })
     }
 
-    fn has_unknown_hints(&self) -> bool {
-        self.mode == UpdaterMode::Auto && self.hinted.is_empty()
+    fn follows_unknown_hint(&self, set: SetIdentity<'_>) -> bool {
+        match &self.hints {
+            Hints::Known => false,
+            Hints::KnownFor { schemas } => !schemas.contains(set.schema),
+            Hints::Unknown => true,
+        }
     }
 
     fn all_ticks(&self) -> impl Iterator<Item = Ticks> {
@@ -88,6 +123,7 @@ impl Intervals {
         fetches: &BTreeMap<Name, Vec<Fetch>>,
     ) -> Intervals {
         let shortest = group.updaters.iter().filter_map(interval_of).min();
+        let hints = LazyCell::new(|| Hints::of(site, group));
         let updaters = group.updaters.iter().filter_map(|updater| {
             let fetches = fetches.get(&updater.name).map_or(&[][..], Vec::as_slice);
             let hinted = fetches.iter().filter(|_| updater.mode == UpdaterMode::Auto);
@@ -99,6 +135,11 @@ impl Intervals {
                 mode: updater.mode,
                 ticks,
                 slow_sets: SlowSets::of(site, group, ticks, &hinted),
+                hints: match updater.mode {
+                    UpdaterMode::Auto if hinted.is_empty() => Hints::Unknown,
+                    UpdaterMode::Auto => hints.clone(),
+                    UpdaterMode::Pull | UpdaterMode::Push | UpdaterMode::OnChange => Hints::Known,
+                },
                 hinted,
                 coverage: Coverage::of(updater),
                 is_trailing: updater.mode == UpdaterMode::Pull && interval_of(updater) > shortest && has_time_for_boost,
@@ -167,18 +208,20 @@ impl Intervals {
     }
 
     pub(in crate::controller) fn has_trailing(&self) -> bool {
-        self.0.iter().any(|updater| updater.is_trailing || !updater.slow_sets.is_empty()) || self.has_unknown_hints()
+        self.0
+            .iter()
+            .any(|updater| updater.is_trailing || !updater.slow_sets.is_empty() || updater.hints != Hints::Known)
     }
 
     /// Returns whether an `auto` updater follows plugins that the configuration does not describe, and that may be slow.
     pub(in crate::controller) fn has_unknown_hints(&self) -> bool {
-        self.0.iter().any(TimedUpdater::has_unknown_hints)
+        self.0.iter().any(|updater| updater.hints == Hints::Unknown)
     }
 
     /// Returns whether only the ticks of an unknown hint look a set up.
     pub(in crate::controller) fn follows_unknown_hint(&self, producer: &Name, set: SetIdentity<'_>) -> bool {
         let mut selecting = self.selecting(Some(producer), set).peekable();
-        selecting.peek().is_some() && selecting.all(TimedUpdater::has_unknown_hints)
+        selecting.peek().is_some() && selecting.all(|updater| updater.follows_unknown_hint(set))
     }
 
     pub(super) fn is_leading(&self, name: &Name) -> bool {

@@ -6,7 +6,7 @@ use maestro::ldmsd::LdmsVersion;
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::Conditions;
 
-use crate::harness::clusters::read;
+use crate::harness::clusters::{edited, read};
 use crate::harness::seeds::run_seeds;
 use crate::harness::shape::{SHAPE, Shape};
 use crate::harness::variants::{Variant, use_variants};
@@ -38,6 +38,27 @@ fn drain_takes_seconds_and_doubles_at_most_one_slow_row() {
 #[test]
 fn drain_of_undescribed_plugins_takes_seconds_and_doubles_few_rows() {
     assert_drains_take_seconds(undescribed);
+}
+
+fn partly_described(seed: u64, version: LdmsVersion, yaml: &str) -> World {
+    let mut world = World::in_variant(seed, version, Variant::Peers, Samplers::PartlyDescribed.rewrite(read(yaml)));
+    world.begin_samplers(Samplers::PartlyDescribed);
+    world.skip_convergence_check();
+    world
+}
+
+#[test]
+fn drain_takes_seconds_if_the_slow_plugin_is_not_described() {
+    assert_drains_take_seconds(partly_described);
+}
+
+#[test]
+fn drain_takes_seconds_if_some_nodes_are_not_described() {
+    assert_drains_take_seconds(|seed, version, yaml| {
+        let entry = "daemons: 'node-[1-6]', plugins: [ meminfo, { name: vmstat, interval: 2m } ]";
+        let split = format!("{} }}, {{ {}", entry.replace("[1-6]", "[6-6]"), entry.replace("1-6", "1-5"));
+        partly_described(seed, version, &edited(yaml, &[(entry, &split)]))
+    });
 }
 
 #[test]
@@ -89,7 +110,7 @@ fn assert_drains_take_seconds(create: fn(u64, LdmsVersion, &str) -> World) {
             Vec::from_iter(world.sets_on(&drained.into()).iter().map(|set| format!("{set} has not moved")));
 
         world.run_until(since_us + 4 * SLOW_US);
-        let is_described = !world.described_cluster().samplers.is_empty();
+        let is_described = world.described_cluster() == world.cluster;
         // Only a wait shows that an undescribed set is slow. Its lookup during the move prolongs that.
         let doubled_fast_rows = if is_described { 0 } else { 1 + usize::from(phase_s == 116) };
         for (set, policies) in &world.history.rows {

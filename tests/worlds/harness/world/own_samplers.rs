@@ -19,12 +19,14 @@ pub(crate) enum Samplers {
     Unmanaged,
     /// The samplers have `maestro_comm`, but the YAML file has no `samplers`.
     Undescribed,
+    /// The samplers have no `maestro_comm`, and the YAML file has only the first plugin of the first `samplers` entry.
+    PartlyDescribed,
 }
 
 impl Samplers {
     /// Returns the cluster that the site runs.
     pub(crate) fn rewrite(self, mut cluster: Cluster) -> Cluster {
-        if self == Samplers::Unmanaged {
+        if matches!(self, Samplers::Unmanaged | Samplers::PartlyDescribed) {
             for sampler in cluster.samplers.values().flat_map(|entry| &entry.daemons) {
                 for endpoint in &mut cluster.daemons.get_mut(sampler).unwrap().endpoints {
                     endpoint.maestro_comm = false;
@@ -64,6 +66,13 @@ impl World {
             let described = Arc::make_mut(&mut cluster);
             described.samplers.clear();
             described.plugins.retain(|_, plugin| plugin.stores());
+        }
+        if self.samplers == Samplers::PartlyDescribed {
+            let Cluster { samplers, plugins, .. } = Arc::make_mut(&mut cluster);
+            let (name, mut first) = samplers.pop_first().unwrap();
+            first.plugins.truncate(1);
+            plugins.retain(|key, plugin| plugin.stores() || first.plugins.contains(key));
+            *samplers = [(name, first)].into();
         }
         cluster
     }
