@@ -50,6 +50,8 @@ pub(in crate::controller) struct BoostSources {
     pub(in crate::controller) uncounted: BTreeSet<Name>,
     /// The producers that are aggregators, and are silent or still run a boost themselves.
     pub(in crate::controller) busy: BTreeSet<Name>,
+    /// The producers that may offer sets in a handover, which another member of the daemon's group still collects.
+    pub(in crate::controller) overlapping: BTreeSet<Name>,
 }
 
 /// The boosts of one daemon.
@@ -195,6 +197,7 @@ impl Boosts {
         };
         for boost in &mut self.active {
             boost.count_sets(sets_of);
+            boost.set_selective(!boost.config().producers.is_disjoint(&sources.overlapping));
             if self.exit.is_some() {
                 boost.start_by(now.mono);
             }

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::served_ticks::has_second_path;
 use crate::config::model::{AggregatorGroup, SetIdentity};
 use crate::controller::cluster::downstream;
 use crate::controller::cluster::downstream::{Edges, Hop, Owners, collectors};
@@ -192,8 +193,14 @@ pub(in crate::controller) fn sources_of(state: &ClusterState, aggregator: &Name,
             .is_some_and(|daemon| daemon.view().is_silent() || daemon.boosts().is_fetching_new_copies(now))
     };
     let busy = producers.iter().copied().filter(is_busy).cloned().collect();
+    let has_partner = state.site.group_of(aggregator).is_some_and(|group| group.aggregators.len() > 1);
+    let is_overlapping = |producer: &&Name| {
+        let source = state.producer_of(&Connection::new(aggregator, producer)).map(|producer| &producer.daemon);
+        has_partner && source.is_some_and(|source| state.is_aggregator(source) && has_second_path(state, source))
+    };
+    let overlapping = producers.iter().copied().filter(is_overlapping).cloned().collect();
     let uncounted = state.set_counts().unknown(aggregator, producers.iter().copied());
-    BoostSources { sets: state.set_counts().of(aggregator, producers), uncounted, busy }
+    BoostSources { sets: state.set_counts().of(aggregator, producers), uncounted, busy, overlapping }
 }
 
 fn for_new_owner(

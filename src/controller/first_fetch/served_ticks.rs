@@ -84,7 +84,7 @@ pub(in crate::controller) fn at_restart(state: &ClusterState, connection: &Conne
     is_settled.then(|| at_stop(state, source, now.mono, now))
 }
 
-fn has_second_path(state: &ClusterState, daemon: &Name) -> bool {
+pub(super) fn has_second_path(state: &ClusterState, daemon: &Name) -> bool {
     let own = state.site.relations.group_of(daemon);
     let feeds_daemon = |group: &Name| {
         own.is_some_and(|own| own == group || state.site.groups_downstream_of(state.members(group)).contains(own))

@@ -1,13 +1,15 @@
 //! A site with 24,000 metric sets, whose daemons have the measured costs.
 
+use maestro::ldmsd::Verb;
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::{LdmsVersion, SetCosts};
 
 use super::{rows_by_tick, with_many_sets};
 use crate::harness::scenarios::name;
+use crate::harness::seeds::run_seeds;
 use crate::harness::shape::{SHAPE, Shape};
 use crate::harness::variants::Variant;
-use crate::harness::world::{SECOND_US, World};
+use crate::harness::world::{MS_US, SECOND_US, World};
 
 const SITE: Shape = Shape { nodes: 240, ..SHAPE };
 const SETS_PER_NODE: usize = 100;
@@ -84,4 +86,38 @@ fn start_of_many_advertised_sets_overloads_no_store() {
     run_without_overload(&mut world, 2);
     assert_eq!(world.verdict().0, Verdict::Ok);
     world.skip_convergence_check();
+}
+
+/// Returns a running site with two stores, in which a third of the sets is far more than a temporary updater usually names.
+fn site_with_two_stores(phase_us: u64) -> World {
+    let shape = Shape { nodes: 24, tops: 2, interval_us: 10 * SECOND_US, ..SHAPE };
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, with_many_sets(shape, 200));
+    world.skip_convergence_check();
+    shape.settle(&mut world, phase_us);
+    world
+}
+
+#[test]
+fn large_drain_that_a_sample_splits_doubles_no_row() {
+    run_seeds(&Vec::from_iter(0..6), |step| {
+        let mut world = site_with_two_stores(7 * SECOND_US + step * 500 * MS_US);
+        let (begin_us, late) = (world.now_us(), ["node-20", "node-24"].map(name));
+        world.drain(&name("agg-3"));
+        late.iter().for_each(|node| world.hang(node));
+        world.run_for(1_500 * MS_US);
+        late.iter().for_each(|node| world.resume(node));
+        world.run_for(50 * SECOND_US);
+        world.inexact_samples(begin_us)
+    });
+}
+
+#[test]
+fn large_failover_names_no_set_and_loses_no_row() {
+    let mut world = site_with_two_stores(8 * SECOND_US);
+    let begin_us = world.now_us();
+    world.kill(&name("agg-3"));
+    world.run_for(50 * SECOND_US);
+    let matches = world.history.commands_since(begin_us).filter(|sent| sent.command.verb == Verb::UpdtrMatchAdd);
+    assert_eq!(matches.filter(|sent| sent.command.to_string().contains("node-")).count(), 0);
+    assert_eq!(world.samples_missing(begin_us), [""; 0]);
 }
