@@ -63,7 +63,14 @@ impl UnfetchedSets {
                         continue;
                     };
                     let key = (aggregator.clone(), Arc::clone(set));
-                    match previous.remove(&key) {
+                    // After a silent power loss, the old copy stays until the aggregator reconnects to the booted node.
+                    let has_stayed_connected = |stall: &Stall| {
+                        let view = state.daemons.running(aggregator, &copy.producer);
+                        view.is_some_and(|view| {
+                            view.readiness_since.max(view.connection_since.unwrap_or_default()) <= stall.since
+                        })
+                    };
+                    match previous.remove(&key).filter(has_stayed_connected) {
                         Some(stall) if stall.since != copy.since && stall.is_confirmed => {
                             let interruption = now.wall_at(stall.since)..now.wall_at(recovered_at);
                             lost.add(name, copy.ticks(interval), due.ticks, interruption);
