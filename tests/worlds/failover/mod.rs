@@ -2,6 +2,7 @@
 
 mod blame;
 pub(crate) mod blocked_paths;
+mod boots;
 mod downstream_evidence;
 mod failed_searches;
 pub(crate) mod hangs;

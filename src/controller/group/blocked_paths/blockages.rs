@@ -98,7 +98,11 @@ impl Blockages {
         }
         for (producer, failed) in cured {
             for (aggregator, peer) in failed {
-                state.detours.add(&aggregator, &producer, &peer, context.now.mono + TRIAL_PAUSE);
+                if context.views.is_up(&peer) {
+                    state.detours.add(&aggregator, &producer, &peer, context.now.mono + TRIAL_PAUSE);
+                } else {
+                    state.detours.add_unproven(&aggregator, &producer, &peer, context.now.mono);
+                }
             }
         }
         self.suspects.judge(state, context);

@@ -22,6 +22,8 @@ pub(in crate::controller::group) struct Detours {
 pub(super) struct Detour {
     /// The producers that the aggregator has failed to deliver, each with the neighbor that it could not reach.
     pub(super) peers: BTreeMap<Name, Name>,
+    /// Those of them whose daemon may only have been off, until a trial fails too.
+    pub(super) unproven: BTreeSet<Name>,
     pub(super) trial_at: MonoTime,
     downstream: Downstream,
 }
@@ -40,6 +42,11 @@ enum Downstream {
 }
 
 impl Detour {
+    /// Returns the neighbors that the aggregator is known not to reach.
+    pub(super) fn proven_peers(&self) -> impl Iterator<Item = &Name> {
+        self.peers.iter().filter(|(producer, _)| !self.unproven.contains(*producer)).map(|(_, peer)| peer)
+    }
+
     fn pause_until(&mut self, time: MonoTime) {
         self.trial_at = self.trial_at.max(time);
         if self.downstream != Downstream::Isolated {
@@ -57,6 +64,15 @@ impl Detours {
         }
     }
 
+    /// Like [`Self::add`], for a daemon that may have booted just in time for its substitute. The trial is due at once.
+    pub(super) fn add_unproven(&mut self, aggregator: &Name, producer: &Name, peer: &Name, now: MonoTime) {
+        let detour = self.current.entry(aggregator.clone()).or_default();
+        if !detour.peers.contains_key(producer) {
+            detour.unproven.insert(producer.clone());
+        }
+        self.add(aggregator, producer, peer, now);
+    }
+
     /// Records a handover to an aggregator that has failed. Returns whether a blocked path explains that.
     pub(in crate::controller::group) fn on_failed_handover(
         &mut self,
@@ -72,6 +88,7 @@ impl Detours {
         let Some(peer) = source.or(blocked_collector(context, aggregator)).or(known).cloned() else { return false };
         let detour = self.current.entry(aggregator.clone()).or_default();
         detour.peers.insert(producer.clone(), peer);
+        detour.unproven.remove(producer);
         detour.pause_until(context.now.mono + TRIAL_PAUSE);
         true
     }
@@ -98,6 +115,7 @@ impl Detours {
         self.ended_at.retain(|_, time| now < *time + TRIAL_PAUSE);
         self.current.retain(|aggregator, detour| {
             detour.peers.retain(|producer, peer| keep(aggregator, producer, peer, detour.trial_at));
+            detour.unproven.retain(|producer| detour.peers.contains_key(producer));
             if detour.peers.is_empty() {
                 self.ended_at.insert(aggregator.clone(), now);
             }

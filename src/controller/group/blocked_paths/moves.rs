@@ -155,7 +155,14 @@ impl Blockage {
         let may_use_drained = !has_spare
             && (context.site.group_of(&self.peer).is_some()
                 || paths::delivering(context, &self.owner).next().is_none());
-        let qualified = witnesses.iter().filter(|witness| witness.has_worked_since(self.since, context.now.mono));
+        // The first members to recover from a common outage would get all nodes that are still off. Scouts find those.
+        let qualified = witnesses.iter().filter(|witness| {
+            if context.views.is_up(&self.peer) || witness.candidate.is_drained {
+                witness.has_worked_since(self.since, context.now.mono)
+            } else {
+                witness.has_delivered_since(self.since, context.now.mono)
+            }
+        });
         let untried = qualified.map(|witness| witness.candidate).filter(|each| {
             each.name != self.owner && !self.failed.contains_key(&each.name) && (!each.is_drained || may_use_drained)
         });

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::blockages::Blockages;
-use super::detours::KnownCuts;
+use super::detours::{Detour, KnownCuts};
 use super::paths::{self, MAX_RETRY_PAUSE, Passage, blocked_collector};
 use crate::controller::facts::finding::Finding;
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
@@ -156,8 +156,7 @@ pub(super) fn findings(state: &GroupState, context: PlanContext<'_>) -> Vec<Find
                 && state.substitute_owners(aggregator).next().is_some()
         };
         let collector = blocked_collector(context, aggregator).filter(|_| detour.is_some() || is_bypassed());
-        let peers: NameSet =
-            detour.into_iter().flat_map(|detour| detour.peers.values()).chain(collector).cloned().collect();
+        let peers: NameSet = detour.into_iter().flat_map(Detour::proven_peers).chain(collector).cloned().collect();
         if peers.is_empty() {
             return None;
         }

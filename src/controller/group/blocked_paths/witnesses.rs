@@ -23,6 +23,8 @@ pub(super) struct Witness<'c> {
     connected_at: MonoTime,
     /// The member has fetched a new sample after this time; `None` if it has nothing to fetch.
     fetched_after: Option<MonoTime>,
+    /// The member delivers producers that no search has brought to it.
+    has_own: bool,
     /// The member gets no samples either. It may share the outage, or its own nodes may be off.
     is_doubtful: bool,
 }
@@ -55,6 +57,7 @@ impl Blockages {
                     .max(outlet.and_then(|outlet| outlet.view).map(paths::connected_at))
                     .unwrap_or_default(),
                 fetched_after: own().filter_map(|(_, view)| view.flow.fetched_after).max(),
+                has_own: upstream_at.is_some(),
                 is_doubtful: cut_off.contains(&candidate.name) || (outlet.is_none() && is_common_outage),
             })
         };
@@ -65,6 +68,11 @@ impl Blockages {
 impl Witness<'_> {
     pub(super) fn has_worked_since(&self, since: MonoTime, now: MonoTime) -> bool {
         !self.is_doubtful && self.shows_no_outage_since(since, now)
+    }
+
+    /// Returns whether the member's own producers show that an outage from that time on is not a common one.
+    pub(super) fn has_delivered_since(&self, since: MonoTime, now: MonoTime) -> bool {
+        self.has_own && self.connected_at <= since + CONFIRMATION && self.has_worked_since(since, now)
     }
 
     /// Like [`Self::has_worked_since`], but the doubt expires once a short common outage would be over.

@@ -1,0 +1,93 @@
+//! A boot of the whole machine blames and overloads no aggregator, and the time in which a node was off is no loss.
+
+use std::collections::BTreeMap;
+
+use maestro::report::catalog::events::daemons::SamplesNotFetched;
+use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
+
+use super::blocked_paths::{SITE, UNPLUGGED, warnings};
+use crate::harness::clusters::read;
+use crate::harness::faults::{Fault, FaultKind};
+use crate::harness::scenarios::name;
+use crate::harness::seeds::run_seeds;
+use crate::harness::shape::{Shape, names};
+use crate::harness::variants::Variant;
+use crate::harness::world::{SECOND_US, Samplers, World};
+
+const RACK: usize = 4;
+const MACHINE: Shape = Shape { nodes: 4 * RACK, aggregators: 4, interval_us: 2 * SECOND_US, ..SITE };
+const OFF: Fault = Fault::Daemon(FaultKind::WithoutPower);
+
+fn started(seed: u64, samplers: Samplers) -> World {
+    let mut world = World::in_variant(seed, LdmsVersion::V45, Variant::Peers, samplers.rewrite(read(&MACHINE.yaml())));
+    world.begin_samplers(samplers);
+    world.skip_convergence_check();
+    MACHINE.settle(&mut world, 13 * SECOND_US);
+    world
+}
+
+/// Runs for some seconds. Returns each aggregator that is blamed meanwhile, or has more than twice its share.
+fn watch(world: &mut World, seconds: u64) -> Vec<String> {
+    let mut failures = Vec::new();
+    for _ in 0..seconds {
+        world.run_for(SECOND_US);
+        let mut loads: BTreeMap<Name, usize> = BTreeMap::new();
+        world.owners().into_values().for_each(|owner| *loads.entry(owner).or_default() += 1);
+        failures.extend(
+            loads.iter().filter(|(_, load)| **load > 2 * RACK).map(|(owner, load)| format!("{owner} has {load}")),
+        );
+        failures.extend(warnings(world));
+    }
+    failures.dedup();
+    failures
+}
+
+/// Boots the nodes in batches of `batch`, `pause_s` apart, after an outage whose length follows from the seed.
+fn boot(seed: u64, batch: usize, pause_s: u64) -> Vec<String> {
+    let mut world = started(seed, [Samplers::Unmanaged, Samplers::Managed][usize::from(seed % 4 == 3)]);
+    let (nodes, owners) = (names("node", MACHINE.nodes), world.owners());
+    world.inject(OFF, &nodes);
+    let mut failures = watch(&mut world, 30 + 23 * seed);
+    for rack in nodes.chunks(batch) {
+        world.revert(OFF, rack);
+        failures.extend(watch(&mut world, pause_s));
+    }
+    failures.extend(watch(&mut world, 240));
+    failures.extend(world.samples_missing(world.now_us() - 60 * SECOND_US));
+    assert_eq!((world.owners(), world.history.count::<SamplesNotFetched>()), (owners, 0));
+    failures
+}
+
+#[test]
+fn machine_boots_at_once() {
+    run_seeds(&Vec::from_iter(0..8), |seed| boot(seed, MACHINE.nodes, 0));
+}
+
+#[test]
+fn machine_boots_rack_by_rack() {
+    run_seeds(&Vec::from_iter(0..8), |seed| boot(seed, RACK, [48, 70, 15][seed as usize % 3]));
+}
+
+#[test]
+fn node_that_boots_just_in_time_for_its_substitute_gets_no_aggregator_blamed() {
+    run_seeds(&Vec::from_iter(18..30), |off_s| {
+        let (mut world, node) = (started(1, Samplers::Unmanaged), [name("node-1")]);
+        world.inject(OFF, &node);
+        world.run_for(off_s * SECOND_US);
+        world.revert(OFF, &node);
+        watch(&mut world, 200)
+    });
+}
+
+#[test]
+fn aggregator_that_stays_cut_off_after_the_boot_loses_its_rack_and_is_named() {
+    let (mut world, nodes) = (started(1, Samplers::Unmanaged), names("node", MACHINE.nodes));
+    world.inject(OFF, &nodes);
+    world.inject(UNPLUGGED, &[name("agg-1")]);
+    world.run_for(60 * SECOND_US);
+    world.revert(OFF, &nodes);
+    world.run_for(300 * SECOND_US);
+    assert_eq!(world.samples_missing(world.now_us() - 120 * SECOND_US), [""; 0]);
+    assert!(matches!(&warnings(&mut world)[..], [only] if only.starts_with("agg-1 ")));
+}
