@@ -75,6 +75,11 @@ impl Reconciler {
         self.view.subscriptions = surveyed;
     }
 
+    /// Returns whether that has changed.
+    pub(in crate::controller) fn set_stalled(&mut self, is_stalled: bool) -> bool {
+        std::mem::replace(&mut self.view.is_stalled, is_stalled) != is_stalled
+    }
+
     /// Records whether the list of all metric sets exceeds the limit on a response. Returns whether that has changed.
     pub(in crate::controller) fn set_listing_too_large(&mut self, is_too_large: bool) -> bool {
         let has_changed = self.copies.is_too_large != is_too_large;

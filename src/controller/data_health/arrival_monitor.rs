@@ -12,6 +12,7 @@ mod missed_fetches;
 mod policy_facts;
 mod responses;
 mod stalled_sets;
+mod stalled_updaters;
 mod undelivered_sets;
 mod unfetched_sets;
 mod unreported_sets;
@@ -32,6 +33,7 @@ use self::hidden_sets::HiddenSets;
 use self::missed_fetches::MissedFetches;
 use self::policy_facts::PolicyFacts;
 use self::stalled_sets::StalledSets;
+use self::stalled_updaters::StalledUpdaters;
 use self::undelivered_sets::UndeliveredSets;
 use self::unfetched_sets::UnfetchedSets;
 use self::unstored_samples::UnstoredSamples;
@@ -96,6 +98,7 @@ pub(in crate::controller) struct ArrivalMonitor {
     hidden_sets: HiddenSets,
     missed_fetches: MissedFetches,
     stalled_sets: StalledSets,
+    stalled_updaters: StalledUpdaters,
     undelivered_sets: UndeliveredSets,
     unfetched_sets: UnfetchedSets,
     unstored_samples: UnstoredSamples,
@@ -149,6 +152,8 @@ pub(in crate::controller) struct Evaluation {
     pub(in crate::controller) arrived: BTreeMap<Name, ArrivedSets>,
     /// The connections on which the fetch of a metric set never completes.
     pub(in crate::controller) stuck: BTreeSet<Connection>,
+    /// Whether the updaters of each aggregator have stalled, if the survey shows that.
+    pub(in crate::controller) stalled: Vec<(Name, bool)>,
     /// The groups in which the producer limit of an aggregator has changed.
     pub(in crate::controller) groups_to_replan: BTreeSet<Name>,
     /// The columns to record for each aggregator that has begun or ceased to write to a table.
@@ -195,13 +200,14 @@ impl ArrivalMonitor {
         if aggregators.is_empty() && self.responses.try_close(state, now.mono) {
             return Some(Survey::Finished(self.evaluate(state, now)));
         }
-        let include_fetches = self.missed_fetches.start_reading(state, &aggregators, now.mono);
+        let is_awaited = self.stalled_updaters.next_reading_at().is_some_and(|time| time <= now.mono);
+        let include_fetches = self.missed_fetches.start_reading(state, &aggregators, is_awaited, now.mono);
         let requests = aggregators.into_iter().map(|(name, daemon)| SurveyRequest {
             aggregator: name.clone(),
             session: daemon.session(),
             include_stores: self.start_store_query(name, daemon.observed(), now.mono),
-            // LDMS 4.4 has only sums, which cannot prove a loss.
-            include_fetches: include_fetches && !daemon.view().is_v44,
+            // The counters of LDMS 4.4 can prove only a stall.
+            include_fetches: include_fetches && (!daemon.view().is_v44 || self.stalled_updaters.suspects(name)),
             senders: daemon.reporting_senders(),
             services: state
                 .site
@@ -380,6 +386,11 @@ impl ArrivalMonitor {
         let unsampled = group_by_cause(&Name::from("samplers"), unsampled_sets(state), &[]);
         alerts.extend(unsampled.into_iter().map(|found| Alert::new(found, None)));
 
+        let stalled = self.stalled_updaters.update(state, |name| self.missed_fetches.reading(name), now.mono);
+        if let Some(time) = self.stalled_updaters.next_reading_at() {
+            self.request_survey(time);
+        }
+
         let had_alerts = self.alerts().next().is_some();
         let (mut endings, mut events) = self.replace_alerts(state, alerts, &arrived, now);
         let missing = self.alerts.values().flat_map(|alert| &alert.problem.sets).map(|each| &*each.set).collect();
@@ -403,6 +414,7 @@ impl ArrivalMonitor {
             findings,
             arrived,
             stuck,
+            stalled,
             groups_to_replan,
             changed_columns,
             unreported,

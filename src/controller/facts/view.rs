@@ -47,6 +47,8 @@ pub(in crate::controller) struct DaemonView {
     /// The configured storage policies that were not running when the daemon last had all its changes, and since when.
     pub(in crate::controller) idle_policies: BTreeMap<Name, MonoTime>,
     pub(in crate::controller) refusing_policies: RefusingPolicies,
+    /// The aggregator's updaters have ceased to start fetches, and it has got no new sample since.
+    pub(in crate::controller) is_stalled: bool,
     /// The producers that the daemon has started, and those that have advertised themselves to it.
     pub(in crate::controller) producers: BTreeMap<Name, ProducerView>,
     /// The message counts of the subscriptions at the last survey, for the status. No decision depends on it.

@@ -112,6 +112,11 @@ impl Controller {
     }
 
     fn apply_evaluation(&mut self, evaluation: Evaluation, now: Now) {
+        for (aggregator, is_stalled) in evaluation.stalled {
+            if self.state.daemons.get_mut(&aggregator).is_some_and(|daemon| daemon.set_stalled(is_stalled)) {
+                self.plan_group_soon(&aggregator, "starts no fetch, or does so again", now);
+            }
+        }
         self.refresh_planners(now);
         if evaluation.alerts_changed {
             self.conditions.invalidate();

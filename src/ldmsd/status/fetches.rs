@@ -10,15 +10,16 @@ use super::field::counter;
 use crate::util::Name;
 
 /// How the fetches of one metric set have ended since its lookup. All updaters of the set share these counters.
+/// LDMS 4.4 has only the first.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 pub struct FetchCounts {
     #[serde(rename = "cnt", deserialize_with = "counter")]
     pub completed: u32,
     /// The fetches that were not made, because the previous one was outstanding.
-    #[serde(rename = "skipped_cnt", deserialize_with = "counter")]
+    #[serde(rename = "skipped_cnt", default, deserialize_with = "counter")]
     pub skipped: u32,
     /// The completed fetches that found no new sample.
-    #[serde(rename = "oversampled_cnt", deserialize_with = "counter")]
+    #[serde(rename = "oversampled_cnt", default, deserialize_with = "counter")]
     pub oversampled: u32,
 }
 

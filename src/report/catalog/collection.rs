@@ -249,12 +249,19 @@ impl CollectionObstacle {
 
 conditions! {
     /// Other members deliver the producers of an aggregator that responds to maestro, but cannot reach its neighbors.
-    DATA_PATH_BLOCKED = DataPathBlocked { group: Name, aggregator: Name, peers: NameSet } => {
-        Condition::warning(format!("aggregator {aggregator} cannot exchange data with {}", list(peers)))
+    DATA_PATH_BLOCKED = DataPathBlocked { group: Name, aggregator: Name, peers: NameSet, is_stalled: bool } => {
+        let (what, remedy) = if *is_stalled {
+            ("responds, but has stopped fetching samples".to_owned(), format!("Restart the ldmsd of {aggregator}"))
+        } else {
+            (
+                format!("cannot exchange data with {}", list(peers)),
+                format!("Check the data network between these hosts, and munged and the ldmsd log on {aggregator}"),
+            )
+        };
+        Condition::warning(format!("aggregator {aggregator} {what}"))
             .advice(format!(
-                "Other aggregators stand in for it if they can. Check the data network between these hosts, and munged \
-                 and the ldmsd log on {aggregator}. maestro tries it again every few minutes, and at once after \
-                 `undrain`."
+                "Other aggregators stand in for it if they can. {remedy}. maestro tries it again every few minutes, and \
+                 at once after `undrain`."
             ))
             .resolution(format!("aggregator {aggregator} is no longer bypassed for a blocked path"))
             .in_group(group)

@@ -58,6 +58,8 @@ pub struct Conditions {
     /// How long the timer thread is preempted after it has picked the timer of an updater. A stop in that time does not
     /// wait for the timer, and a deletion then frees it.
     pub timer_delay_us: u64,
+    /// The timer thread hangs: the daemon responds, but no updater ticks and no producer connects.
+    pub has_hung_timers: bool,
     /// The daemon is still reading its `-c` file, or runs its own failover. It responds to most commands with "Daemon
     /// busy", including `cfg_cntr`. On 4.4 and 4.5, `failover_start` and `failover_stop` change this field.
     pub is_busy: bool,

@@ -354,7 +354,11 @@ impl Examples {
             );
         }
         self.add(
-            DataPathBlocked { group: group(), aggregator: "agg-1".into(), peers: nodes() },
+            DataPathBlocked { group: group(), aggregator: "agg-1".into(), peers: nodes(), is_stalled: false },
+            "found DATA_PATH_BLOCKED agg-1",
+        );
+        self.add(
+            DataPathBlocked { group: group(), aggregator: "agg-1".into(), peers: nodes(), is_stalled: true },
             "found DATA_PATH_BLOCKED agg-1",
         );
         self.add(SamplerTooHeavy { group: group(), samplers: nodes() }, "found SAMPLER_TOO_HEAVY agg-[1-3]");

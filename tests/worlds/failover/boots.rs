@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::report::catalog::events::daemons::SamplesNotFetched;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
@@ -90,4 +91,26 @@ fn aggregator_that_stays_cut_off_after_the_boot_loses_its_rack_and_is_named() {
     world.run_for(300 * SECOND_US);
     assert_eq!(world.samples_missing(world.now_us() - 120 * SECOND_US), [""; 0]);
     assert!(matches!(&warnings(&mut world)[..], [only] if only.starts_with("agg-1 ")));
+}
+
+#[test]
+fn loss_of_a_stopped_updater_is_counted_in_full_although_maestro_reconnects_to_a_node() {
+    let (mut world, aggregator) = (started(1, Samplers::Managed), name("agg-1"));
+    let (begin_us, out_of_reach) = (world.now_us(), Fault::from(FaultKind::OutOfReach { refuses: true }));
+    world.pause_daemons(Some(&aggregator));
+    for updater in world.updaters_on(&aggregator).into_keys() {
+        world.meddle(&aggregator, &Command::new(Verb::UpdtrStop).with(Attribute::Name, updater.as_str()));
+    }
+    world.run_for(60 * SECOND_US);
+    world.inject(out_of_reach, &[name("node-1")]);
+    world.run_for(20 * SECOND_US);
+    world.revert(out_of_reach, &[name("node-1")]);
+    world.run_for(60 * SECOND_US);
+    world.end_pauses();
+    world.run_for(60 * SECOND_US);
+    let events = world.history.events_of::<SamplesNotFetched>();
+    let counted: u64 = events.filter_map(|(_, event, _)| Some(event.gap.as_ref()?.samples)).sum();
+    let (lost, sets) = world.count_missing(begin_us - MACHINE.interval_us);
+    // Both ends of the gap are known only to a survey, which spans up to three samples.
+    assert!(counted.abs_diff(lost) <= 6 * sets, "{counted} of {lost} lost samples are counted");
 }

@@ -15,6 +15,7 @@ mod readiness;
 pub(crate) mod restarts;
 mod scouts;
 mod single_faults;
+mod stalled_updaters;
 pub(crate) mod standby;
 mod trials;
 mod two_networks;

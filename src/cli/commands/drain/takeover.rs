@@ -169,7 +169,12 @@ aggregators:
             let group =
                 Group { moving, disconnected: names(&["a-2"]), ..Group::new("a-[1-3]".into(), 1, vec![partner]) };
             let mut status = Status { groups: vec![group], ..Status::default() };
-            let blocked = DataPathBlocked { group: "a-[1-3]".into(), aggregator: "a-2".into(), peers: names(&["s-1"]) };
+            let blocked = DataPathBlocked {
+                group: "a-[1-3]".into(),
+                aggregator: "a-2".into(),
+                peers: names(&["s-1"]),
+                is_stalled: false,
+            };
             status.assessment.conditions.extend(is_bypassed.then(|| blocked.into()));
             let (readiness, cut_off) = (readiness_by_name(&status), cut_off_aggregators(&status));
             find_group_without_takeover(&["a-1".into()].into(), &cluster(), &BTreeMap::new(), &readiness, &cut_off)

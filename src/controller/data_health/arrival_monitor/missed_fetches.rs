@@ -79,11 +79,12 @@ struct Loss {
 }
 
 impl MissedFetches {
-    /// Returns whether the survey that starts now asks for the counters.
+    /// Returns whether the survey that starts now asks for the counters. It does so early if a reading `is_awaited`.
     pub(super) fn start_reading(
         &mut self,
         state: &ClusterState,
         aggregators: &[(&Name, &Reconciler)],
+        is_awaited: bool,
         now: MonoTime,
     ) -> bool {
         let period_of = |(name, daemon): &(&Name, &Reconciler)| {
@@ -93,7 +94,7 @@ impl MissedFetches {
                     .min(interval.saturating_mul(MAX_INTERVALS_PER_PERIOD)),
             )
         };
-        let period = aggregators.iter().filter_map(period_of).fold(MIN_PERIOD, Duration::max);
+        let period = aggregators.iter().filter_map(period_of).filter(|_| !is_awaited).fold(MIN_PERIOD, Duration::max);
         let is_due = self.asked_at.is_none_or(|asked_at| now >= asked_at + period);
         if is_due {
             self.asked_at = Some(now);
@@ -103,6 +104,11 @@ impl MissedFetches {
 
     pub(super) fn record(&mut self, aggregator: &Name, stats: FetchStats, now: MonoTime) {
         self.readings.insert(aggregator.clone(), (stats, now));
+    }
+
+    /// Returns the counters from the current survey, and when they were read.
+    pub(super) fn reading(&self, aggregator: &Name) -> Option<&(FetchStats, MonoTime)> {
+        self.readings.get(aggregator)
     }
 
     pub(super) fn alerts(&self) -> impl Iterator<Item = &MissingSets> {
@@ -133,7 +139,8 @@ impl MissedFetches {
         let mut endings = Endings::new();
         for name in names {
             let mut account = self.aggregators.remove(&name).unwrap_or_default();
-            let reading = self.readings.remove(&name);
+            let reading =
+                self.readings.remove(&name).filter(|_| !state.daemons.of(&name).is_some_and(|view| view.is_v44));
             let Some(group) = group_of(&name).filter(|group| arrived.contains_key(group)) else {
                 endings.extend(account.loss.map(Loss::end));
                 continue;

@@ -44,7 +44,10 @@ impl UnfetchedSets {
         for (&group, arrived) in arrived {
             let intervals = state.schedule.intervals(group);
             let shortest = intervals.first_loss_after();
-            for (aggregator, copies) in surveyed_copies(state, group) {
+            // The loss on a stalled aggregator is counted as that of a blocked path.
+            let is_stalled = |aggregator: &Name| state.daemons.up(aggregator).is_some_and(|view| view.is_stalled);
+            for (aggregator, copies) in surveyed_copies(state, group).into_iter().filter(|(name, _)| !is_stalled(name))
+            {
                 let has_stalls = previous.keys().any(|(holder, _)| holder == aggregator);
                 let is_unchanged =
                     |copy: &SetCopy, interval: Duration| copies.age_at_last_poll(copy.since) > 2 * interval;

@@ -8,7 +8,6 @@ use tracing::debug;
 use super::paths::{self, MAX_RETRY_PAUSE, Passage, Path};
 use super::scouting::Scouting;
 use crate::config::model::{AggregatorGroup, Producer};
-use crate::controller::facts::view::ProducerView;
 use crate::controller::group::plan::PlanContext;
 use crate::util::{MonoTime, Name};
 
@@ -81,10 +80,11 @@ impl Blockage {
         // A connection that pushes the sets of an aggregator can close long after its last sample.
         let closes_late = is_pushed && context.site.group_of(path.peer).is_some();
         let worked_until = path.view.and_then(|view| {
-            if view.is_dead() { Some(view.flow.since) } else { view.connection_since.filter(|_| !closes_late) }
+            if path.is_stuck { Some(view.flow.since) } else { view.connection_since.filter(|_| !closes_late) }
         });
         let peer_up_since = context.views.up(path.peer).and_then(|view| view.since).unwrap_or_default();
-        let since = path.view.filter(|view| view.is_dead()).and_then(|view| view.flow.pending_since).unwrap_or(now);
+        let stuck = path.view.filter(|_| path.is_stuck);
+        let since = stuck.and_then(|view| view.flow.pending_since.or(view.flow.overdue_at)).unwrap_or(now);
         // TCP doubles the pause between its attempts, so the next one can be as far away as the outage was long.
         let connecting = path.view.filter(|view| !view.is_connected);
         let outage = connecting
@@ -214,7 +214,7 @@ impl Blockage {
             self.enter(Phase::Blocked { since: now });
         }
         self.last_blocked_at = now;
-        self.was_stuck |= path.view.is_some_and(ProducerView::is_dead);
+        self.was_stuck |= path.is_stuck;
         true
     }
 }
@@ -227,6 +227,7 @@ fn probation(context: PlanContext<'_>) -> Duration {
 mod tests {
     use super::Passage::{Blocked, Open, Undecided};
     use super::*;
+    use crate::controller::facts::view::ProducerView;
     use crate::controller::fakes::{at, collecting, name, with_context};
 
     /// Calls `test` with a path to `peer`. Of the peers, only `s-1` responds to maestro.
@@ -242,7 +243,7 @@ mod tests {
             connection_since: is_open.then(|| at(second).mono),
             ..ProducerView::default()
         };
-        let path = Path { passage, peer: &name(peer), view: Some(&view) };
+        let path = Path { passage, peer: &name(peer), view: Some(&view), is_stuck: false };
         with_context(&collecting(), &name("a-[1-2]"), second, |context| test(&path, context))
     }
 

@@ -98,7 +98,7 @@ impl Blockages {
         }
         for (producer, failed) in cured {
             for (aggregator, peer) in failed {
-                if context.views.is_up(&peer) {
+                if context.views.is_up(&peer) || paths::is_stalled(context, &aggregator) {
                     state.detours.add(&aggregator, &producer, &peer, context.now.mono + TRIAL_PAUSE);
                 } else {
                     state.detours.add_unproven(&aggregator, &producer, &peer, context.now.mono);

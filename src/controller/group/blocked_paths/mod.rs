@@ -1,6 +1,7 @@
 //! Moves the producers whose owner responds to maestro but does not deliver them, and brings them back.
 //!
-//! A reconnection comes first ([`crate::controller::repairs::connection_repair`]).
+//! A reconnection comes first ([`crate::controller::repairs::connection_repair`]). On an aggregator whose updaters have
+//! stalled, all paths count as blocked.
 //!
 //! Nothing moves for a hung or idle plugin, full set memory, duplicate set names, a paused daemon or an overloaded
 //! maestro, or while no member delivers. A drained member is the last resort, and not for single samplers.

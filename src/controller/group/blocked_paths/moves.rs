@@ -117,8 +117,11 @@ impl Blockages {
 }
 
 impl Blockage {
-    /// Returns when the owner's turn ends; `None` if its path is not blocked now, or no move is left to try.
+    /// Returns when the owner's turn ends; `None` if its path is not blocked now, or no move is left that could help.
     pub(super) fn next_move_at(&self, context: PlanContext<'_>, cuts: &KnownCuts<'_>) -> Option<MonoTime> {
+        if paths::is_stalled(context, &self.peer) {
+            return None;
+        }
         let confirmed_at = self.blocked_since().filter(|_| !self.scouting.is_visiting())? + CONFIRMATION;
         let turn = if cuts.separate(&self.owner, &self.producer) {
             TURN.initial

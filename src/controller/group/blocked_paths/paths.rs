@@ -45,6 +45,8 @@ pub(super) struct Path<'a> {
     /// The neighbor and the connection at which `passage` was found.
     pub(super) peer: &'a Name,
     pub(super) view: Option<&'a ProducerView>,
+    /// A fetch over that connection hangs, or is overdue on a stalled aggregator.
+    pub(super) is_stuck: bool,
 }
 
 pub(super) type Outlets<'a> = BTreeMap<&'a Name, Outlet<'a>>;
@@ -63,10 +65,14 @@ impl<'a> Path<'a> {
         let unstarted = if view.is_none() { Passage::Blocked } else { Passage::Open };
         let passage = judge(context, owner, producer, source).unwrap_or(unstarted);
         let has_samples = passage == Passage::Open && view.is_some_and(|view| view.ready > 0 && !view.flow.is_late);
-        Some(match outlets.get(owner).filter(|outlet| has_samples && outlet.passage != Passage::Open) {
-            Some(outlet) => Path { passage: outlet.passage, peer: outlet.collector, view: outlet.view },
-            None => Path { passage, peer: source, view },
-        })
+        let outlet = outlets.get(owner).filter(|outlet| has_samples && outlet.passage != Passage::Open);
+        let (passage, peer, view, collector) = match outlet {
+            Some(outlet) => (outlet.passage, outlet.collector, outlet.view, outlet.collector),
+            None => (passage, source, view, owner),
+        };
+        let is_stuck =
+            view.is_some_and(|view| view.is_dead() || (view.flow.stands_still && is_stalled(context, collector)));
+        Some(Path { passage, peer, view, is_stuck })
     }
 
     pub(super) fn delivers(&self) -> bool {
@@ -89,6 +95,7 @@ pub(super) fn judge(context: PlanContext<'_>, aggregator: &Name, producer: &Name
     Some(match view.state() {
         CollectionState::Stopped | CollectionState::StandsBy => return None,
         _ if !is_responsive(context, aggregator) => Passage::Undecided,
+        _ if is_stalled(context, aggregator) && (view.ready == 0 || view.flow.stands_still) => Passage::Blocked,
         CollectionState::Connecting => Passage::Blocked,
         CollectionState::NoSets if has_sets(context, source) => Passage::Blocked,
         CollectionState::NotReady if is_looking_up() => Passage::Blocked,
@@ -182,6 +189,10 @@ pub(super) fn connected_at(view: &ProducerView) -> MonoTime {
 
 pub(super) fn is_responsive(context: PlanContext<'_>, daemon: &Name) -> bool {
     context.views.is_up(daemon) && !context.views.contact(daemon).has_timed_out() && !context.drains.is_paused(daemon)
+}
+
+pub(super) fn is_stalled(context: PlanContext<'_>, aggregator: &Name) -> bool {
+    context.views.up(aggregator).is_some_and(|view| view.is_stalled)
 }
 
 fn has_sets(context: PlanContext<'_>, daemon: &Name) -> bool {

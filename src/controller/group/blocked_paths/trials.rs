@@ -157,7 +157,8 @@ pub(super) fn findings(state: &GroupState, context: PlanContext<'_>) -> Vec<Find
         };
         let collector = blocked_collector(context, aggregator).filter(|_| detour.is_some() || is_bypassed());
         let peers: NameSet = detour.into_iter().flat_map(Detour::proven_peers).chain(collector).cloned().collect();
-        if peers.is_empty() {
+        let is_stalled = paths::is_stalled(context, aggregator);
+        if peers.is_empty() && !is_stalled {
             return None;
         }
         let (group, aggregator) = (context.name.clone(), aggregator.clone());
@@ -165,6 +166,7 @@ pub(super) fn findings(state: &GroupState, context: PlanContext<'_>) -> Vec<Find
             group: group.clone(),
             aggregator: aggregator.clone(),
             peers: all.objects,
+            is_stalled,
         });
         Some(finding.with_objects(peers).without_delay())
     };
