@@ -187,8 +187,9 @@ fn next_maestro_moves_a_cut_off_unmanaged_node_and_keeps_the_warning() {
         world.start_maestro();
         world.run_for((60 - restart_s) * SECOND_US);
         let cured_us = world.now_us();
-        assert_eq!(warnings(&mut world), ["agg-1 node-1"], "restart after {restart_s} s");
+        // The node may only have been off, until its return to agg-1 has failed too.
         world.run_for(100 * SECOND_US);
+        assert_eq!(warnings(&mut world), ["agg-1 node-1"], "restart after {restart_s} s");
         assert_eq!(world.inexact_samples(cured_us), [""; 0]);
         world.skip_convergence_check();
     }

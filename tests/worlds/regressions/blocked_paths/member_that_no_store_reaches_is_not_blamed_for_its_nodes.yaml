@@ -1,7 +1,5 @@
-# The outage of the rack is recorded against agg-1, which is rightly bypassed because no store reaches it. Only a trial
-# would clear that record, so the status keeps naming nodes that agg-1 can reach.
-# breaks: StatusStaysWrong
-# pairs: no-route-to-stores+rack-link.during/unmanaged
+# agg-1 is rightly bypassed because no store reaches it, and so gets no trial. The status must not name the rack, whose
+# outage is over.
 judge: pair
 cluster:
   Shape:
