@@ -9,7 +9,7 @@ bystanders:
   - BrokenTree
 version: Main
 variant: Peers
-latencies: 164
+latencies: 25
 faults:
   - { at: 47.045312, until: 76.57597, fault: Hanging, on: [sampler-6] }
   - { at: 80.688761, until: 81.775015, fault: Hanging, on: [l2-agg-2] }
