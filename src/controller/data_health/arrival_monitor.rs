@@ -124,7 +124,7 @@ pub(in crate::controller) enum Survey {
     /// The caller must send these requests, and call [`ArrivalMonitor::on_response`] for each response.
     Started(Vec<SurveyRequest>),
     /// No further aggregator will respond, so the survey has been evaluated.
-    Finished(Evaluation),
+    Finished(Box<Evaluation>),
 }
 
 /// A request to an aggregator to list all its metric sets.
@@ -170,7 +170,7 @@ impl ArrivalMonitor {
     #[must_use]
     pub(in crate::controller) fn poll(&mut self, state: &ClusterState, now: Now) -> Option<Survey> {
         if self.responses.try_close(state, now.mono) {
-            return Some(Survey::Finished(self.evaluate(state, now)));
+            return Some(Survey::Finished(Box::new(self.evaluate(state, now))));
         }
         if now.mono < self.next_check {
             return None;
@@ -198,7 +198,7 @@ impl ArrivalMonitor {
         self.next_check = now.mono + URGENT_INTERVAL;
         self.responses.on_asked(aggregators.iter().map(|(name, _)| *name), now.mono);
         if aggregators.is_empty() && self.responses.try_close(state, now.mono) {
-            return Some(Survey::Finished(self.evaluate(state, now)));
+            return Some(Survey::Finished(Box::new(self.evaluate(state, now))));
         }
         let is_awaited = self.stalled_updaters.next_reading_at().is_some_and(|time| time <= now.mono);
         let include_fetches = self.missed_fetches.start_reading(state, &aggregators, is_awaited, now.mono);

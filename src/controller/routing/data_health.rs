@@ -107,7 +107,7 @@ impl Controller {
                     self.actions.push(Action::Send { daemon: aggregator, message });
                 }
             }
-            Survey::Finished(evaluation) => self.apply_evaluation(evaluation, now),
+            Survey::Finished(evaluation) => self.apply_evaluation(*evaluation, now),
         }
     }
 

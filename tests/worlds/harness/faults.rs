@@ -165,7 +165,7 @@ impl World {
     /// Gives a sampler other metrics from its next start on. That is no fault, and excuses nothing.
     pub(crate) fn install(&mut self, sampler: &Name, image: NodeImage) {
         let host = self.host(sampler).to_owned();
-        self.network.set_conditions(&host, Conditions { image, ..self.network.conditions(&host).clone() });
+        self.network.set_conditions(&host, Conditions { image, ..self.network.conditions(&host) });
     }
 
     fn meddle_with(&mut self, aggregator: &Name, which: u64) {

@@ -64,9 +64,9 @@ fn cost_of_failure(shape: Shape, kernels: &[(usize, u32)]) -> usize {
         let begin_us = world.now_us();
         world.run_for(phase_ms * MS_US);
         if shape.tops == 1 {
-            restart_store(&mut world)
+            restart_store(&mut world);
         } else {
-            world.kill(&name("top-1"))
+            world.kill(&name("top-1"));
         }
         world.run_for(15 * SECOND_US);
         assert_eq!((containers(&mut world), mixed_containers(&world)), (before, vec![]));
