@@ -29,7 +29,6 @@ use self::queries::Queries;
 pub(in crate::controller) use self::queries::UnreportedSet;
 pub(super) use self::round::Mode;
 use self::round::Round;
-use super::stores::StoreState;
 use super::{ReconcileOutcome, Reconciler};
 use crate::controller::facts::copies::Columns;
 use crate::controller::facts::metric_lists::Shape;
@@ -147,7 +146,7 @@ impl Reconciler {
             self.stores.bindings = None;
             return;
         };
-        let StoreState { first_digests, columns, row_bytes, known, bindings, .. } = &mut self.stores;
+        let stores = &mut self.stores;
         let round = Round {
             site,
             daemon: &self.target.daemon,
@@ -156,13 +155,17 @@ impl Reconciler {
             observed: &self.observed,
             view: &self.view,
             last_applied: &self.last_applied,
-            known,
+            known: &stores.known,
             lists,
             mode,
             now,
             held: BTreeSet::new(),
-            records: Records { first_digests, columns, row_bytes },
-            bindings: bindings.get_or_insert_default(),
+            records: Records {
+                first_digests: &mut stores.first_digests,
+                columns: &mut stores.columns,
+                row_bytes: &mut stores.row_bytes,
+            },
+            bindings: stores.bindings.get_or_insert_default(),
             reconnections: &mut self.reconnections,
             config,
             outcome,
