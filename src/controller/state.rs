@@ -280,6 +280,16 @@ impl ClusterState {
         )
     }
 
+    /// Returns whether the [`Self::timing`] of a set comes from its sampler. The configuration may be wrong about that of
+    /// an unmanaged one.
+    pub(super) fn has_reported_timing(&self, group: &Name, set: &str, copy: &SetCopy) -> bool {
+        let sampler = self
+            .way_to(group, set, copy)
+            .last()
+            .and_then(|(first, original)| self.site.cluster.daemon_behind(first, &original.producer));
+        sampler.is_some_and(|sampler| self.daemons.report(sampler).is_some())
+    }
+
     /// Returns a group's copy of a set, and then each known copy upstream of it, with their groups.
     fn way_to<'a>(
         &'a self,

@@ -114,3 +114,16 @@ fn loss_of_a_stopped_updater_is_counted_in_full_although_maestro_reconnects_to_a
     // Both ends of the gap are known only to a survey, which spans up to three samples.
     assert!(counted.abs_diff(lost) <= 6 * sets, "{counted} of {lost} lost samples are counted");
 }
+
+#[test]
+fn node_that_stays_on_draws_no_more_than_a_share_to_its_aggregator() {
+    run_seeds(&[27, 32, 40, 90], |off_s| {
+        let (mut world, nodes) = (started(1, Samplers::Unmanaged), names("node", MACHINE.nodes));
+        world.inject(OFF, &nodes[1..]);
+        let mut failures = watch(&mut world, off_s);
+        world.revert(OFF, &nodes[1..]);
+        failures.extend(watch(&mut world, 240));
+        failures.extend(world.samples_missing(world.now_us() - 60 * SECOND_US));
+        failures
+    });
+}

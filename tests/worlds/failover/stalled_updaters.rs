@@ -37,7 +37,7 @@ fn producers_leave_in_the_time_of_a_blocked_path_and_return_after_a_restart() {
         ];
         let (variant, samplers, stalled) = kinds[seed as usize % 4];
         let interval_us = [1, 10, 60][seed as usize / 4 % 3] * SECOND_US;
-        let shape = Shape { interval_us, is_auto: seed % 5 == 4, ..SITE };
+        let shape = Shape { interval_us, is_auto: seed % 5 == 4 && matches!(samplers, Samplers::Managed), ..SITE };
         let version = [LdmsVersion::V45, LdmsVersion::V44][seed as usize / 12];
         let (mut world, stalled) = (started(shape, version, variant, samplers, &shape.yaml()), name(stalled));
         let (owners, promised_us) = (world.owners(), (60 * SECOND_US).max(5 * interval_us));
@@ -104,4 +104,45 @@ fn stall_of_a_sole_aggregator_is_counted_once() {
     let (lost, sets) = world.count_missing(begin_us - shape.interval_us);
     assert!(counted.abs_diff(lost) <= 2 * sets, "{counted} of {lost} lost samples are counted");
     assert_eq!(warnings(&mut world), [""; 0]);
+}
+
+#[test]
+fn unmanaged_nodes_leave_for_an_aggregator_whose_own_nodes_are_off_and_stay_there() {
+    let shape = Shape { aggregators: 2, ..SITE };
+    let mut world = started(shape, LdmsVersion::V45, Variant::Peers, Samplers::Unmanaged, &shape.yaml());
+    names("node", shape.nodes)[3..].iter().for_each(|node| world.kill(node));
+    world.run_for(15 * SECOND_US);
+    world.set_conditions(&name("agg-1"), hung_timers());
+    world.run_for(45 * SECOND_US);
+    for _ in 0..200 {
+        world.run_for(SECOND_US);
+        assert_eq!(world.sets_on(&name("agg-2")).len(), 3, "at {} s", world.seconds());
+        assert!(world.owners().values().filter(|owner| **owner == "agg-2").count() >= 3);
+    }
+}
+
+#[test]
+fn drained_partner_stands_in_for_an_aggregator_that_stalls_during_the_drain() {
+    run_seeds(&Vec::from_iter(0..16), |step| {
+        let shape = Shape { aggregators: 2, ..SITE };
+        let mut world = started(shape, LdmsVersion::V45, Variant::Peers, Samplers::Unmanaged, &shape.yaml());
+        world.drain(&name("agg-2"));
+        world.run_for(step * SECOND_US / 4);
+        world.set_conditions(&name("agg-1"), hung_timers());
+        world.run_for(180 * SECOND_US);
+        world.samples_missing(world.now_us() - 60 * SECOND_US)
+    });
+}
+
+#[test]
+fn unmanaged_nodes_that_are_slower_than_the_file_says_move_nothing_under_auto() {
+    let shape = Shape { is_auto: true, ..SITE };
+    let slow = Shape { interval_us: 40 * SECOND_US, ..shape };
+    let mut world = started(slow, LdmsVersion::V45, Variant::Peers, Samplers::Unmanaged, &slow.yaml());
+    world.configure(Samplers::Unmanaged.rewrite(read(&shape.yaml())));
+    world.run_for(300 * SECOND_US);
+    assert_eq!(
+        (world.history.raised::<DataPathBlocked>().len(), world.history.count::<BlockedProducersMoved>()),
+        (0, 0)
+    );
 }

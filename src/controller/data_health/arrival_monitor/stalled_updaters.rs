@@ -100,8 +100,10 @@ fn shortest_interval(state: &ClusterState, name: &Name, daemon: &Reconciler, sta
         let own = Duration::from_micros(updater.interval_us.unsigned_abs());
         match updater.mode {
             UpdaterMode::Pull => Some(own),
-            UpdaterMode::Auto => Some(own.max(state.timing(group, &set.instance, copy)?.interval)),
-            UpdaterMode::Push | UpdaterMode::OnChange => None,
+            UpdaterMode::Auto if state.has_reported_timing(group, &set.instance, copy) => {
+                Some(own.max(state.timing(group, &set.instance, copy)?.interval))
+            }
+            UpdaterMode::Auto | UpdaterMode::Push | UpdaterMode::OnChange => None,
         }
     };
     stats.0.iter().filter_map(interval_of).min()

@@ -166,6 +166,11 @@ impl Blockage {
         }
     }
 
+    /// Returns whether the neighbor may merely be off, so that a move is a guess.
+    pub(super) fn may_be_off(&self, context: PlanContext<'_>) -> bool {
+        !context.views.is_up(&self.peer) && !paths::is_stalled(context, &self.origin)
+    }
+
     /// A path that works again on the `origin` shows only that its fault has passed. So may that of a scout.
     pub(super) fn is_cured_by_move(&self, path: &Path<'_>) -> bool {
         self.owner != self.origin

@@ -86,6 +86,8 @@ impl Blockages {
                 } else {
                     cured.push((producer.clone(), at_fault));
                 }
+            } else if path.delivers() && *owner != blockage.origin && paths::is_stalled(context, &blockage.origin) {
+                cured.push((producer.clone(), [(blockage.origin.clone(), path.peer.clone())].into()));
             }
             if blockage.record(&path, context) {
                 self.current.insert(producer.clone(), blockage);
@@ -98,7 +100,8 @@ impl Blockages {
         }
         for (producer, failed) in cured {
             for (aggregator, peer) in failed {
-                if context.views.is_up(&peer) || paths::is_stalled(context, &aggregator) {
+                let is_collector = context.daemon_of(&producer) != Some(&peer);
+                if is_collector || context.views.is_up(&peer) || paths::is_stalled(context, &aggregator) {
                     state.detours.add(&aggregator, &producer, &peer, context.now.mono + TRIAL_PAUSE);
                 } else {
                     state.detours.add_unproven(&aggregator, &producer, &peer, context.now.mono);

@@ -47,6 +47,10 @@ impl Detour {
         self.peers.iter().filter(|(producer, _)| !self.unproven.contains(*producer)).map(|(_, peer)| peer)
     }
 
+    pub(super) fn is_proven(&self) -> bool {
+        self.proven_peers().next().is_some()
+    }
+
     fn pause_until(&mut self, time: MonoTime) {
         self.trial_at = self.trial_at.max(time);
         if self.downstream != Downstream::Isolated {

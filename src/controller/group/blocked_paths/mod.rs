@@ -28,6 +28,7 @@
 mod blockage;
 pub(super) mod blockages;
 pub(super) mod detours;
+mod guests;
 mod losses;
 mod moves;
 pub(super) mod paths;

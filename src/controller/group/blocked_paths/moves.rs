@@ -14,6 +14,7 @@ use super::blockages::Blockages;
 use super::detours::KnownCuts;
 use super::paths;
 use super::witnesses::Witness;
+use crate::controller::group::assignments;
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::controller::group::state::{Cause, GroupState, HandoverKey, Moves};
 use crate::controller::group::substitutes::Substitutes;
@@ -86,6 +87,7 @@ impl Blockages {
         }
         let witnesses = self.witnesses(state, context, candidates);
         let mut substitutes = Substitutes::of(state);
+        let mut guests = self.guests(state, context);
         let mut moves = Vec::new();
         for blockage @ Blockage { producer, owner, .. } in overdue {
             let mut choose =
@@ -93,7 +95,9 @@ impl Blockages {
             let next = if takeovers.retries(producer, context) {
                 Err("its failover chooses the next member")
             } else if blockage.has_moves_left(context) {
-                choose(blockage.untried(&witnesses, context, candidates)).ok_or("no untried member has kept delivering")
+                let mut untried = blockage.untried(&witnesses, context, candidates);
+                untried.retain(|each| !blockage.may_be_off(context) || guests.has_room(&each.name));
+                choose(untried).inspect(|to| guests.add(to)).ok_or("no untried member has kept delivering and has room")
             } else {
                 Err("its search is over")
             };
@@ -159,11 +163,12 @@ impl Blockage {
             && (context.site.group_of(&self.peer).is_some()
                 || paths::delivering(context, &self.owner).next().is_none());
         // The first members to recover from a common outage would get all nodes that are still off. Scouts find those.
+        let is_left_to_scouts = self.may_be_off(context) && !assignments::always_names_producers(context);
         let qualified = witnesses.iter().filter(|witness| {
-            if context.views.is_up(&self.peer) || witness.candidate.is_drained {
-                witness.has_worked_since(self.since, context.now.mono)
-            } else {
+            if is_left_to_scouts && !witness.candidate.is_drained {
                 witness.has_delivered_since(self.since, context.now.mono)
+            } else {
+                witness.has_worked_since(self.since, context.now.mono)
             }
         });
         let untried = qualified.map(|witness| witness.candidate).filter(|each| {

@@ -173,8 +173,9 @@ pub(super) fn delivering<'a>(
     context: PlanContext<'a>,
     aggregator: &Name,
 ) -> impl Iterator<Item = (&'a Name, &'a ProducerView)> + use<'a> {
-    let producers = context.views.up(aggregator).into_iter().flat_map(|view| &view.producers);
-    producers.filter(|(_, view)| view.state() == CollectionState::Fresh)
+    // A set that has never been fetched is never late.
+    let view = context.views.up(aggregator).filter(|view| !view.is_stalled);
+    view.into_iter().flat_map(|view| &view.producers).filter(|(_, view)| view.state() == CollectionState::Fresh)
 }
 
 /// Returns whether an aggregator has a live connection to any of its producers.

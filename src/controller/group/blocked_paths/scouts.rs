@@ -176,7 +176,6 @@ impl Blockages {
         };
         let mut followers = self.current.values().filter(is_following).count();
         let mut guests = self.guests(state, context);
-        let share = state.owners().len().div_ceil(context.group.aggregators.len());
         for producer in free {
             let Some(each) = self.current.get_mut(producer) else { continue };
             let sender = each.sender().clone();
@@ -184,12 +183,12 @@ impl Blockages {
             if let Some(purpose) = order.clone().or_else(|| each.overdue_visit(witnesses, context)) {
                 let is_follower = matches!(purpose, Purpose::Follow(_));
                 // In a boot, a scout delivers merely because the attempts of its sender are in TCP's backoff.
-                let is_guess = purpose != Purpose::Request && !context.views.is_up(&each.peer);
+                let is_guess = purpose != Purpose::Request && each.may_be_off(context);
                 let (held, mut hosts): (Vec<&Candidate>, Vec<&Candidate>) =
                     each.hosts(&purpose, witnesses, context).partition(|host| {
                         paths::is_stopping(context, &host.name, producer)
                             || (is_follower && followers >= context.settings.max_handovers)
-                            || (is_guess && guests.get(&host.name).is_some_and(|count| *count >= share))
+                            || (is_guess && !guests.has_room(&host.name))
                     });
                 // Each producer visits all members in turn, and the scouts of one sender take different ways.
                 hosts.sort_by_key(|host| {
@@ -200,7 +199,7 @@ impl Blockages {
                 let choose = |host| substitutes.choose(producer, std::iter::once(host), state, context);
                 if let Some(host) = hosts.into_iter().find_map(choose) {
                     followers += usize::from(is_follower);
-                    *guests.entry(host.clone()).or_default() += 1;
+                    guests.add(host);
                     tried_at.insert((sender.clone(), host.clone()), now);
                     each.scouting.visited_at.insert(host.clone(), now);
                     each.move_quietly(host, Place::Visiting { sender, purpose }, state, now);
@@ -217,24 +216,6 @@ impl Blockages {
                 each.scouting.place = Place::Back;
             }
         }
-    }
-
-    /// Counts the producers that each member has on a visit, or keeps from one until it can hand them back.
-    fn guests(&self, state: &GroupState, context: PlanContext<'_>) -> BTreeMap<Name, usize> {
-        let is_awaiting = |home: &Name| {
-            paths::is_responsive(context, home) && !context.drains.is_drained(home) && !state.detours.bypasses(home)
-        };
-        let mut guests = BTreeMap::new();
-        for (producer, owner) in state.owners() {
-            let is_guest = match self.current.get(producer) {
-                Some(blockage) => blockage.scouting.is_visiting(),
-                None => state.homes.get(producer).is_some_and(|home| home != owner && is_awaiting(home)),
-            };
-            if is_guest {
-                *guests.entry(owner.clone()).or_default() += 1;
-            }
-        }
-        guests
     }
 
     /// Returns when a producer of each sender has last visited each other member.

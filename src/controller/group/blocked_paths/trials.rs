@@ -155,7 +155,8 @@ pub(super) fn findings(state: &GroupState, context: PlanContext<'_>) -> Vec<Find
                 && returned_at.is_none_or(|time| context.now.mono >= time + RECONNECTION_TIME)
                 && state.substitute_owners(aggregator).next().is_some()
         };
-        let collector = blocked_collector(context, aggregator).filter(|_| detour.is_some() || is_bypassed());
+        let collector =
+            blocked_collector(context, aggregator).filter(|_| detour.is_some_and(Detour::is_proven) || is_bypassed());
         let peers: NameSet = detour.into_iter().flat_map(Detour::proven_peers).chain(collector).cloned().collect();
         let is_stalled = paths::is_stalled(context, aggregator);
         if peers.is_empty() && !is_stalled {
