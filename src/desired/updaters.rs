@@ -57,7 +57,7 @@ pub(super) fn changes(
         reconcile_updater(name, parts, DaemonState { config, observed, last_applied, to_delete }, changes);
     }
     changes.extend(ownership::obsolete(config, observed, last_applied).map(|name| retiring::retire(name, Vec::new())));
-    boosts::remove_unwanted(&boosts, observed, changes);
+    boosts::remove_unwanted(&boosts, config, observed, changes);
 }
 
 /// Brings one configured updater up to date: matches its `parts`, adds what is missing, and retires the rest.

@@ -102,11 +102,9 @@ impl Reconciler {
         outcome: &mut ReconcileOutcome,
         now: Now,
     ) {
-        let Some(group) = site.group_of(self.name()) else { return };
-        let may_be_slow = || {
-            schedule.is_fetched_slowly(&site.relations, self.name())
-                || site.relations.group_of(self.name()).is_some_and(|name| schedule.intervals(name).has_unknown_hints())
-        };
+        let Some((name, group)) = site.relations.group_of(self.name()).zip(site.group_of(self.name())) else { return };
+        let may_be_slow =
+            || schedule.is_fetched_slowly(&site.relations, self.name()) || schedule.intervals(name).has_unknown_hints();
         if !self.returns.expected.is_empty() && !may_be_slow() {
             // The regular updaters are fast enough, except to shorten the gap of a daemon that has restarted.
             self.returns.expected.retain(|_, expected| expected.returned_at.is_some());
@@ -143,7 +141,10 @@ impl Reconciler {
                 let offered = self.observed.producers.get(&producer).into_iter().flat_map(|observed| &observed.sets);
                 offered.map(|set| (set.instance.clone(), set.schema.to_string())).collect()
             };
-            batches.entry(served_until).or_default().insert(producer);
+            // Producers that have already missed their tick share one boost, whenever each has failed.
+            let is_overdue = |until| schedule.exact(name).has_ticked_since(until, now.wall);
+            let batch = served_until.map(|until| if is_overdue(until) { WallTime::ORIGIN } else { until });
+            batches.entry(batch).or_default().insert(producer);
             ReturnedSets { sets, served_until }.add_to(&mut outcome.returned_sets);
         }
         for (served_until, producers) in batches {

@@ -148,13 +148,15 @@ impl GroupPlanner {
         self.roster.presences.invalidate(producers);
     }
 
-    /// Returns the advertised producers to which some aggregator that is up has no connection.
+    /// Returns the advertised producers to which some aggregator that is up has no connection. Daemons that are down are
+    /// left out: an instance that sees them boot first would take the old news for a rejection of each.
     pub(in crate::controller) fn partly_connected<'a>(&self, context: PlanContext<'a>) -> Vec<&'a Producer> {
         let up = context.up().count();
         let mut presences = SortedLookup::new(self.roster.presences.by_producer());
         let lacks_connection =
             |producer: &&Producer| presences.get(&producer.name).is_none_or(|found| found.connected_to.len() < up);
-        context.group.advertised().filter(lacks_connection).collect()
+        let is_down = |daemon: &Name| context.views.of(daemon).is_some_and(|view| view.contact.is_down());
+        context.group.advertised().filter(lacks_connection).filter(|producer| !is_down(&producer.daemon)).collect()
     }
 
     /// Keeps the producers of daemons to which a new configuration only gives another name, and doubts those of daemons

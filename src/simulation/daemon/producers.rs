@@ -341,13 +341,13 @@ impl Daemon {
         // Even a start that is refused takes a reference.
         producer.has_leaked_reference |= self.imitation != LdmsVersion::V44;
         let reconnect_us = read_reconnect_us(attributes)?;
+        producer.reconnect_us = reconnect_us.unwrap_or(producer.reconnect_us);
         if producer.state == ProducerState::Standby {
             return Ok(self.leave_standby(name));
         }
         if producer.state != ProducerState::Stopped {
             return Err(Reply::error(errno::EBUSY, "The producer is already running."));
         }
-        producer.reconnect_us = reconnect_us.unwrap_or(producer.reconnect_us);
         producer.start(name, now_us);
         self.running.start(name, producer.next_event_us());
         Ok(Reply::ok())
@@ -407,9 +407,9 @@ impl Daemon {
         }
         for name in &names {
             let Some(producer) = self.producers.get_mut(name) else { continue };
+            producer.reconnect_us = reconnect_us.unwrap_or(producer.reconnect_us);
             match producer.state {
                 ProducerState::Stopped => {
-                    producer.reconnect_us = reconnect_us.unwrap_or(producer.reconnect_us);
                     producer.start(name, now_us);
                     self.running.start(name, producer.next_event_us());
                 }

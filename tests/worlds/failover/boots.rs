@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use maestro::ha::Role;
+use maestro::ldmsd::observation::ProducerState;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::report::catalog::events::daemons::SamplesNotFetched;
 use maestro::simulation::daemon::LdmsVersion;
@@ -10,7 +12,7 @@ use maestro::util::Name;
 use super::blocked_paths::{SITE, UNPLUGGED, warnings};
 use crate::harness::clusters::read;
 use crate::harness::faults::{Fault, FaultKind};
-use crate::harness::scenarios::name;
+use crate::harness::scenarios::{name, sent};
 use crate::harness::seeds::run_seeds;
 use crate::harness::shape::{Shape, names};
 use crate::harness::variants::Variant;
@@ -126,4 +128,83 @@ fn node_that_stays_on_draws_no_more_than_a_share_to_its_aggregator() {
         failures.extend(world.samples_missing(world.now_us() - 60 * SECOND_US));
         failures
     });
+}
+
+fn started_advertising(instances: usize) -> World {
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Advertise, read(&MACHINE.yaml()));
+    if instances > 1 {
+        world.start_instances(instances);
+    }
+    world.skip_convergence_check();
+    MACHINE.settle(&mut world, 30 * SECOND_US);
+    world
+}
+
+/// Returns the periods of the timers that the unconnected producers have on the first level.
+fn producer_timers_us(world: &mut World) -> Vec<u64> {
+    let producers =
+        names("agg", MACHINE.aggregators).into_iter().flat_map(|agg| world.producers_on(&agg).into_values());
+    producers
+        .filter(|found| found.state == ProducerState::Disconnected)
+        .filter_map(|found| found.reconnect_us)
+        .collect()
+}
+
+#[test]
+fn advertisers_that_are_down_leave_no_timer_that_can_delay_a_tick() {
+    let (mut world, nodes) = (started_advertising(1), names("node", MACHINE.nodes));
+    let begin_us = world.now_us();
+    nodes.iter().for_each(|node| world.kill(node));
+    world.run_for(10 * SECOND_US);
+    assert_eq!(producer_timers_us(&mut world), [MACHINE.interval_us / 2; MACHINE.nodes]);
+    assert_eq!(sent(&world, begin_us, Verb::PrdcrStop), [].into());
+}
+
+#[test]
+fn advertised_producer_with_the_timer_of_ldmsd_is_restarted_only_while_its_node_is_down() {
+    let (mut world, node) = (started_advertising(1), name("node-1"));
+    let (begin_us, producer) = (world.now_us(), world.producer_of("node-1"));
+    let start = Command::new(Verb::PrdcrStartRegex).with(Attribute::Regex, format!("^{producer}$"));
+    world.meddle(&name("agg-1"), &start.with(Attribute::Reconnect, i32::MAX));
+    world.run_for(60 * SECOND_US);
+    assert_eq!(sent(&world, begin_us, Verb::PrdcrStop), [].into());
+    world.kill(&node);
+    world.run_for(10 * SECOND_US);
+    assert_eq!(producer_timers_us(&mut world), [MACHINE.interval_us / 2]);
+    world.restart(&node);
+    world.run_for(30 * SECOND_US);
+    assert_eq!(world.samples_missing(world.now_us() - 20 * SECOND_US), [""; 0]);
+}
+
+#[test]
+fn advertisers_that_boot_while_the_leader_lags_are_not_restarted() {
+    let (mut world, nodes) = (started_advertising(3), names("node", MACHINE.nodes));
+    nodes.iter().for_each(|node| world.kill(node));
+    world.run_for(30 * SECOND_US);
+    let leader = (1..=3).find(|instance| world.role_of(*instance) == Some(Role::Leader)).unwrap();
+    let begin_us = world.now_us();
+    world.pause(leader);
+    nodes.iter().for_each(|node| world.restart(node));
+    world.run_for(8 * SECOND_US);
+    world.wake(leader);
+    world.run_for(60 * SECOND_US);
+    assert_eq!(sent(&world, begin_us, Verb::AdvertiserStop), [].into());
+    assert_eq!(world.samples_missing(world.now_us() - 20 * SECOND_US), [""; 0]);
+}
+
+#[test]
+fn nodes_that_failed_one_by_one_and_boot_together_share_their_temporary_updaters() {
+    let (shape, nodes) = (Shape { interval_us: 10 * SECOND_US, ..MACHINE }, names("node", RACK));
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&shape.yaml()));
+    shape.settle(&mut world, 63 * SECOND_US);
+    for node in &nodes {
+        world.kill(node);
+        world.run_for(20 * SECOND_US);
+    }
+    let begin_us = world.now_us();
+    nodes.iter().for_each(|node| world.restart(node));
+    world.run_for(60 * SECOND_US);
+    let added = sent(&world, begin_us, Verb::UpdtrAdd);
+    assert!(added.iter().filter(|(daemon, _)| daemon == "agg-1").count() < RACK, "{added:?}");
+    assert_eq!(world.samples_missing(world.now_us() - 20 * SECOND_US), [""; 0]);
 }

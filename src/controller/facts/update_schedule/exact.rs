@@ -124,6 +124,11 @@ impl ExactTiming {
         all.map(|ticks| ticks.next_after(served_until)).min()
     }
 
+    /// Returns whether every exact updater has had a tick between `time` and `now`.
+    pub(in crate::controller) fn has_ticked_since(&self, time: WallTime, now: WallTime) -> bool {
+        self.fetches.values().all(|ticks| ticks.next_after(time) <= now)
+    }
+
     /// Returns the first tick of an exact updater after `time`.
     pub(in crate::controller) fn next_fetch(&self, updater: &Updater, time: WallTime) -> Option<WallTime> {
         Some(self.fetches.get(&updater.name)?.next_after(time))
