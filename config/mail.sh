@@ -5,7 +5,7 @@
 #
 #   {"cluster": "orion", "event": "begins", "code": "SAMPLER_DOWN", "tone": "alarm", "what": "2 samplers are down",
 #    "doing": "Connection refused. …", "since": "2026-03-01T03:00:00Z", "names": "orion-[3-4]", "count": 2, "over": "",
-#    "key": "samplers"}
+#    "key": "SAMPLER_DOWN"}
 #
 # The service lets no program gain rights, but the sendmail of Postfix and Exim needs them. Beside these, the mail goes
 # to 127.0.0.1 by SMTP, which requires curl. SMTP_URL selects another server, and SENDMAIL another program.

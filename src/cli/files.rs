@@ -39,8 +39,8 @@ pub fn read_cluster(path: &Path) -> anyhow::Result<Cluster> {
 ///
 /// # Errors
 /// See [`read_cluster`].
-pub(crate) fn read_cluster_file(path: &Path, purpose: Purpose<'_>) -> anyhow::Result<ClusterFile> {
-    let file = ClusterFile::parse(&path.display().to_string(), read_bytes(path, SizeLimit::CONFIGURATION)?, purpose);
+pub(crate) fn read_cluster_file(path: &Path, purpose: Purpose) -> anyhow::Result<ClusterFile> {
+    let file = ClusterFile::parse(&path.display().to_string(), &read_bytes(path, SizeLimit::CONFIGURATION)?, purpose);
     file.map_err(|diagnostics| anyhow!("{}", parse::report(&diagnostics)))
 }
 
@@ -143,7 +143,7 @@ pub(crate) fn directory_or_home(directory: Option<&Path>) -> anyhow::Result<Path
 }
 
 fn read(path: &Path, limit: SizeLimit) -> anyhow::Result<String> {
-    parse::decode(&path.display().to_string(), read_bytes(path, limit)?).map_err(|error| anyhow!("{error}"))
+    parse::decode(&path.display().to_string(), &read_bytes(path, limit)?).map_err(|error| anyhow!("{error}"))
 }
 
 fn read_bytes(path: &Path, limit: SizeLimit) -> anyhow::Result<Vec<u8>> {

@@ -3,9 +3,13 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io::{IsTerminal, Write};
+use std::mem::take;
 use std::os::unix::fs::MetadataExt;
-use std::sync::{Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::{Duration, SystemTime};
+use std::sync::OnceLock;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::time::{Duration, Instant, SystemTime};
 use std::{fmt, io, thread};
 
 use clap::ValueEnum;
@@ -25,6 +29,7 @@ use tracing_subscriber::{Layer, Registry};
 use super::output::errln;
 use crate::report::catalog::events::service::{LogOverflowed, LogWriteFailed};
 use crate::report::{ClusterEvent, EventLogLayer, EventRecorder};
+use crate::util::printable::printable_lines;
 
 /// How much is logged. The names are those of the Python program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -53,10 +58,8 @@ impl From<LogLevel> for LevelFilter {
     }
 }
 
-/// The lines that a daemon has logged but not yet written to standard error.
-static QUEUE: Queue = Queue::new();
-
-static FORMAT: OnceLock<LogFormat> = OnceLock::new();
+/// The format and the queue of a daemon.
+static DAEMON_LOG: OnceLock<(LogFormat, Queue)> = OnceLock::new();
 
 /// The log level of a short-lived command.
 static COMMAND_LEVEL: OnceLock<LevelFilter> = OnceLock::new();
@@ -79,20 +82,20 @@ pub(crate) fn log_to_stderr(level: LogLevel) {
 /// # Errors
 /// The writer thread cannot be started.
 pub(super) fn log_without_waiting(logging: Logging, recorder: Option<EventRecorder>) -> io::Result<()> {
-    thread::Builder::new().name("log".into()).spawn(|| QUEUE.write_to(io::stderr()))?;
-    QUEUE.open();
-    FORMAT.get_or_init(|| logging.format);
-    install(logging, || &QUEUE, recorder);
+    let (queue, receiver) = Queue::new();
+    let (_, queue) = DAEMON_LOG.get_or_init(|| (logging.format, queue));
+    thread::Builder::new().name("log".into()).spawn(move || queue.write_to(&receiver, io::stderr()))?;
+    install(logging, move || queue, recorder);
     Ok(())
 }
 
 /// Writes a message to standard error, in order with the queued log lines. A daemon writes it at every log level,
 /// because its event log does not get the message.
 pub(super) fn print_message(level: Level, message: impl Display) {
-    match FORMAT.get() {
-        Some(format) => {
+    match DAEMON_LOG.get() {
+        Some((format, queue)) => {
             let fields = Fields { message: message.to_string(), ..Fields::default() };
-            QUEUE.add(format.render(level, &fields).as_bytes());
+            queue.add(format.render(level, &fields).as_bytes());
         }
         None if COMMAND_LEVEL.get().is_some_and(|shown| level > *shown) => {}
         None => errln!("{message}"),
@@ -101,7 +104,10 @@ pub(super) fn print_message(level: Level, message: impl Display) {
 
 /// Flushes the queue before the program exits. Gives up if the reader of standard error has stalled.
 pub(super) fn finish() {
-    QUEUE.finish();
+    let deadline = Instant::now() + FLUSH_TIMEOUT;
+    while DAEMON_LOG.get().is_some_and(|(_, queue)| queue.unwritten.load(Relaxed) > 0) && Instant::now() < deadline {
+        thread::sleep(FLUSH_TIMEOUT / 1_000);
+    }
 }
 
 fn install(
@@ -227,7 +233,7 @@ impl Fields {
 
 impl Visit for Fields {
     fn record_str(&mut self, field: &Field, value: &str) {
-        let value = without_terminal_controls(value);
+        let value = printable_lines(value);
         match field.name() {
             "message" => self.message = value,
             "code" => self.code = value,
@@ -241,19 +247,6 @@ impl Visit for Fields {
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
         self.record_str(field, &format!("{value:?}"));
     }
-}
-
-/// Escapes control characters other than line breaks and tabs, because a daemon or a file may have supplied them.
-fn without_terminal_controls(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for character in text.chars() {
-        if character.is_control() && !matches!(character, '\n' | '\t') {
-            escaped.extend(character.escape_default());
-        } else {
-            escaped.push(character);
-        }
-    }
-    escaped
 }
 
 /// Writes the part of a text line that follows the time and the level.
@@ -278,8 +271,8 @@ where
     }
 }
 
-/// The capacity of the queue, about 30,000 lines. Lines are dropped while the queue is full.
-const QUEUE_CAPACITY_BYTES: usize = 4 << 20;
+/// The number of messages in a full queue.
+const QUEUE_CAPACITY: usize = 30_000;
 
 /// How long an exiting program waits for the queue to be written.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
@@ -288,82 +281,45 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) const TARGET: &str = module_path!();
 
 /// A bounded queue of log lines. Adding a line never waits for the reader.
-pub(super) struct Queue {
-    state: Mutex<QueueState>,
-    changed: Condvar,
-}
-
-struct QueueState {
-    text: Vec<u8>,
-    /// The number of lines that were dropped after `text`.
-    lost_lines: usize,
-    /// Whether lines that have left the queue are being written.
-    is_writing: bool,
-    is_open: bool,
+struct Queue {
+    sender: SyncSender<Box<[u8]>>,
+    /// The number of messages that are queued, or are being written.
+    unwritten: AtomicUsize,
+    lost_lines: AtomicUsize,
 }
 
 impl Queue {
-    pub(super) const fn new() -> Queue {
-        let state = QueueState { text: Vec::new(), lost_lines: 0, is_writing: false, is_open: false };
-        Queue { state: Mutex::new(state), changed: Condvar::new() }
-    }
-
-    /// Records that a writer thread is running, so that [`Queue::finish`] waits for it.
-    pub(super) fn open(&self) {
-        self.lock().is_open = true;
+    fn new() -> (Queue, Receiver<Box<[u8]>>) {
+        let (sender, receiver) = sync_channel(QUEUE_CAPACITY);
+        (Queue { sender, unwritten: AtomicUsize::new(0), lost_lines: AtomicUsize::new(0) }, receiver)
     }
 
     /// Appends complete lines, or counts them as lost if the queue is full.
-    pub(super) fn add(&self, lines: &[u8]) {
-        let mut state = self.lock();
-        if state.text.len() < QUEUE_CAPACITY_BYTES {
-            state.text.extend_from_slice(lines);
-        } else {
-            state.lost_lines += lines.iter().filter(|byte| **byte == b'\n').count();
+    fn add(&self, lines: &[u8]) {
+        self.unwritten.fetch_add(1, Relaxed);
+        if self.sender.try_send(lines.into()).is_err() {
+            self.unwritten.fetch_sub(1, Relaxed);
+            self.lost_lines.fetch_add(lines.split_inclusive(|byte| *byte == b'\n').count(), Relaxed);
         }
-        self.changed.notify_all();
     }
 
     /// Writes queued lines to `output`. Never returns.
-    pub(super) fn write_to(&self, mut output: impl Write) {
+    fn write_to(&self, receiver: &Receiver<Box<[u8]>>, mut output: impl Write) {
         let mut failed_lines = 0;
-        loop {
-            let mut state = self.lock();
-            state.is_writing = false;
-            self.changed.notify_all();
-            let is_idle = |state: &mut QueueState| state.text.is_empty();
-            state = self.changed.wait_while(state, is_idle).unwrap_or_else(PoisonError::into_inner);
-            state.is_writing = true;
-            let text = std::mem::take(&mut state.text);
-            let lost_lines = std::mem::take(&mut state.lost_lines);
-            drop(state);
-            // The warning is queued directly after `text`, which is exactly where the lines are missing.
-            if lost_lines > 0 {
-                report_lost_lines(LogOverflowed { lines: lost_lines });
-            }
-            for line in text.split_inclusive(|byte| *byte == b'\n') {
+        for lines in receiver {
+            for line in lines.split_inclusive(|byte| *byte == b'\n') {
                 match output.write_all(line) {
-                    Ok(()) if failed_lines > 0 => {
-                        report_lost_lines(LogWriteFailed { lines: failed_lines });
-                        failed_lines = 0;
-                    }
+                    Ok(()) if failed_lines > 0 => report_lost_lines(LogWriteFailed { lines: take(&mut failed_lines) }),
                     Ok(()) => {}
                     Err(_) => failed_lines += 1,
                 }
             }
+            // The warning waits until it cannot be dropped itself.
+            if self.unwritten.load(Relaxed) == 1 && self.lost_lines.load(Relaxed) > 0 {
+                report_lost_lines(LogOverflowed { lines: self.lost_lines.swap(0, Relaxed) });
+            }
+            self.unwritten.fetch_sub(1, Relaxed);
         }
-    }
-
-    /// Waits until all lines are written, for at most [`FLUSH_TIMEOUT`].
-    pub(super) fn finish(&self) {
-        let is_busy = |state: &mut QueueState| state.is_open && (state.is_writing || !state.text.is_empty());
-        // The program exits whether or not the wait times out.
-        let _ = self.changed.wait_timeout_while(self.lock(), FLUSH_TIMEOUT, is_busy);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, QueueState> {
-        // No code panics while it modifies the state, so a poisoned lock is safe to use.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -387,6 +343,7 @@ impl Write for &Queue {
 #[cfg(test)]
 mod tests {
     use std::io::Read;
+    use std::sync::Mutex;
 
     use serde_json::{Value, json};
 
@@ -454,16 +411,16 @@ mod tests {
 
     #[test]
     fn queue_overflow_reports_the_number_of_lost_lines() {
-        static QUEUE: Queue = Queue::new();
-        let line = [&[b'x'; QUEUE_CAPACITY_BYTES / 2][..], b"\n"].concat();
-        (0..5).for_each(|_| QUEUE.add(&line));
+        let (queue, receiver) = Queue::new();
+        let queue: &Queue = Box::leak(Box::new(queue));
+        (0..QUEUE_CAPACITY + 3).for_each(|_| queue.add(b"x\n"));
         let (reader, writer) = io::pipe().unwrap();
-        std::thread::spawn(|| {
-            let logged = tracing_subscriber::fmt().with_writer(|| &QUEUE).finish();
-            with_subscriber(logged, || QUEUE.write_to(writer));
+        std::thread::spawn(move || {
+            let logged = tracing_subscriber::fmt().with_writer(move || queue).finish();
+            with_subscriber(logged, || queue.write_to(&receiver, writer));
         });
         let mut lines = io::BufRead::lines(io::BufReader::new(reader)).map(Result::unwrap);
-        assert_eq!(lines.by_ref().take(2).map(|line| line.len()).sum::<usize>(), QUEUE_CAPACITY_BYTES);
+        assert!(lines.by_ref().take(QUEUE_CAPACITY).all(|line| line == "x"));
         let warning = lines.next().unwrap();
         assert!(warning.contains(LogOverflowed::CODE.as_str()) && warning.contains(" 3 "), "{warning}");
     }

@@ -3,12 +3,14 @@
 use std::sync::LazyLock;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use regex::{Captures, Regex};
+use jiff::civil::DateTime;
+use jiff::fmt::temporal::Pieces;
+use jiff::tz::Offset;
+use jiff::{Timestamp, ToSpan};
+use regex::Regex;
 
 use crate::util::regex::expression;
 use crate::util::words::MAX_RFC3339_TIME_MS;
-
-const DAY: Duration = Duration::from_hours(24);
 
 /// Slurm's time limits: `D-HH`, `D-HH:MM`, `D-HH:MM:SS` and `HH:MM:SS`.
 static SLURM_DURATION: LazyLock<Regex> = LazyLock::new(|| {
@@ -23,17 +25,9 @@ static TERM: LazyLock<Regex> = LazyLock::new(|| expression(r"\P{L}*\p{L}+|\P{L}+
 
 static TWO_NUMBERS: LazyLock<Regex> = LazyLock::new(|| expression(r"^[0-9]+:[0-9]+$"));
 
-/// A day, a time of day, or both, with an optional zone. Covers every form of `date -I` and `date --rfc-3339`.
-static POINT_IN_TIME: LazyLock<Regex> = LazyLock::new(|| {
-    expression(
-        r"(?xi) ^
-        (?P<day> [0-9]{4}-[0-9]{2}-[0-9]{2} | today | yesterday )?
-        (?: (?: ^ | T | \s+ ) (?P<hour> [0-9]{1,2} )
-            (?: : (?P<minute> [0-9]{2} ) (?: : (?P<second> [0-9]{2} ) (?: [.,] (?P<fraction> [0-9]{1,9} ) )? )? )? )?
-        \s* (?: Z | UTC | GMT | (?P<sign> [+-] ) (?P<zone_hours> [01][0-9] ) (?: :? (?P<zone_minutes> [0-5][0-9] ) )? )?
-        $",
-    )
-});
+/// What jiff does not read: an hour with one digit, and a space before the zone.
+static SHORT_HOUR: LazyLock<Regex> = LazyLock::new(|| expression(r"[ T]([0-9]):"));
+static ZONE: LazyLock<Regex> = LazyLock::new(|| expression(r"\s*(?:(?:Z|UTC|GMT)$|([+-]))"));
 
 /// The reason why a time on the command line is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -136,31 +130,24 @@ enum PointInTime {
 }
 
 fn point_in_time(text: &str, now: SystemTime) -> Option<PointInTime> {
-    let fields = POINT_IN_TIME.captures(text.trim())?;
-    let date_of = |time| humantime::format_rfc3339_seconds(time).to_string()[.."YYYY-MM-DD".len()].to_owned();
-    match fields.name("day").map(|day| day.as_str().to_ascii_lowercase()).as_deref() {
-        Some("today") => on_date(&date_of(now), &fields).map(PointInTime::Dated),
-        Some("yesterday") => on_date(&date_of(now - DAY), &fields).map(PointInTime::Dated),
-        Some(date) => on_date(date, &fields).map(PointInTime::Dated),
-        None => {
-            // A bare number is not a time of day.
-            fields.name("minute")?;
-            // In another zone, today's date may be one day ahead of or behind the date in UTC.
-            let dates = [now + DAY, now, now - DAY, now - 2 * DAY].map(date_of);
-            let mut occurrences = dates.iter().filter_map(|date| on_date(date, &fields));
-            occurrences.find(|then| *then <= now).map(PointInTime::TimeOfDay)
-        }
-    }
+    let today = Offset::UTC.to_datetime(Timestamp::try_from(now).ok()?).date();
+    let day = |ahead: i64| today.saturating_add(ahead.days()).to_string();
+    let text = text.trim().to_ascii_uppercase().replace("TODAY", &day(0)).replace("YESTERDAY", &day(-1));
+    // In another zone, today's date may be one day ahead of or behind the date in UTC. A bare number is no time of day.
+    let days = [1, 0, -1, -2].into_iter().filter(|_| text.contains(':'));
+    let mut occurrences = days.filter_map(|ahead| dated(&format!("{} {text}", day(ahead))));
+    dated(&text).map(PointInTime::Dated).or_else(|| occurrences.find(|then| *then <= now).map(PointInTime::TimeOfDay))
 }
 
-/// Combines a date with the time of day and the zone of a match of [`POINT_IN_TIME`].
-fn on_date(date: &str, fields: &Captures<'_>) -> Option<SystemTime> {
-    let field = |name| fields.name(name).map_or("00", |field| field.as_str());
-    let local = format!("{date}T{:0>2}:{}:{}.{}Z", field("hour"), field("minute"), field("second"), field("fraction"));
-    let local = humantime::parse_rfc3339(&local).ok()?;
-    let offset = Duration::from_hours(field("zone_hours").parse().ok()?)
-        + Duration::from_mins(field("zone_minutes").parse().ok()?);
-    if field("sign") == "-" { local.checked_add(offset) } else { local.checked_sub(offset) }
+/// Parses a date with an optional time and offset. Covers every form of `date -I` and `date --rfc-3339`.
+fn dated(text: &str) -> Option<SystemTime> {
+    let text = ZONE.replace_all(text, "$1");
+    let text = SHORT_HOUR.replace(&text, " 0$1:");
+    let pieces = Pieces::parse(&*text).ok().filter(|pieces| pieces.time_zone_annotation().is_none())?;
+    let local = pieces.date().to_datetime(pieces.time().unwrap_or_default());
+    let offset = pieces.to_numeric_offset().unwrap_or(Offset::UTC).duration_since(Offset::UTC);
+    let since_epoch = local.duration_since(DateTime::constant(1970, 1, 1, 0, 0, 0, 0)) - offset;
+    UNIX_EPOCH.checked_add(since_epoch.try_into().ok()?)
 }
 
 #[cfg(test)]
@@ -197,6 +184,9 @@ mod tests {
             ("2026-02-28 22:00", 12.0),
             ("2026-02-28 22:00 UTC", 12.0),
             ("2026-02-28T22:00:00Z", 12.0),
+            ("2026-02-28 UTC", 34.0),
+            ("2026-02-28 23:00:00 +0100", 12.0),
+            ("today 8:30", 1.5),
             ("2026-03-01T11:00:00+02:00", 1.0),
             ("2026-03-01T11:00:00.000+02:00", 1.0),
             ("2026-03-01T02:00:00,000000000-07:00", 1.0),
@@ -215,6 +205,7 @@ mod tests {
             ("25:00", TimeError::NotATime),
             ("2026-02-30", TimeError::NotATime),
             ("2026-02-28 22:00 CET", TimeError::NotATime),
+            ("2026-02-28T22:00[Europe/Berlin]", TimeError::NotATime),
             ("30M", TimeError::AmbiguousUnit),
             ("2026-03-02", TimeError::InTheFuture),
             ("2026-03-01T09:00:00-02:00", TimeError::InTheFuture),

@@ -37,23 +37,9 @@ const SAVE_EXTENSION: &str = "saved";
 /// The subdirectory for clusters that have the same name but are in another etcd cluster. It can be nested.
 const ANOTHER_ETCD_DIRECTORY: &str = "another-etcd";
 
-/// A fact about the files of a cluster, recorded as an empty file. Releases up to 0.4.0 record none.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Flag {
-    /// The copy of the configuration comes from a YAML file without errors.
-    Checked,
-    /// The copies of the drains and pauses come from an etcd that had their [markers](super::ExemptionKeys).
-    Marked,
-}
-
-impl Flag {
-    fn extension(self) -> &'static str {
-        match self {
-            Flag::Checked => "checked",
-            Flag::Marked => "marked",
-        }
-    }
-}
+/// The extension of the empty files which record that the copies of the drains and pauses come from an etcd that had
+/// their [markers](super::ExemptionKeys).
+const MARKED_EXTENSION: &str = "marked";
 
 /// A directory with a file for each cluster. Only its owner can read the files, since a configuration may hold secrets.
 #[derive(Debug, Clone)]
@@ -169,14 +155,14 @@ impl LocalCopies {
         self.replace(&self.path_of(cluster), &to_json(tree))
     }
 
-    pub(crate) fn has_flag(&self, cluster: &str, flag: Flag) -> bool {
-        self.path(cluster, flag.extension()).exists()
+    pub(crate) fn is_marked(&self, cluster: &str) -> bool {
+        self.path(cluster, MARKED_EXTENSION).exists()
     }
 
-    pub(crate) fn set_flag(&self, cluster: &str, flag: Flag) {
-        if !self.has_flag(cluster, flag) {
+    pub(crate) fn mark(&self, cluster: &str) {
+        if !self.is_marked(cluster) {
             // If the directory is not writable, the next write of a copy reports the error.
-            let _ = self.replace(&self.path(cluster, flag.extension()), &[]);
+            let _ = self.replace(&self.path(cluster, MARKED_EXTENSION), &[]);
         }
     }
 

@@ -31,7 +31,7 @@ pub(crate) use exemptions::{ExemptionChanges, read_exemptions, write_exemptions}
 pub(crate) use file::watch_file;
 pub use file::{FileEvent, read_file};
 pub use local_copies::digest;
-pub(crate) use local_copies::{Flag, LocalCopies, read_copy};
+pub(crate) use local_copies::{LocalCopies, read_copy};
 pub(crate) use tree::Difference;
 pub use tree::{Change, Tree};
 

@@ -246,7 +246,8 @@ impl Suspect {
     /// been unresponsive. Returns `None` until the warning has been reported.
     pub(super) fn reported_outage(&self) -> Option<(StatusReason, MonoTime)> {
         let Phase::TimedOut { error, warned_group: Some(_), .. } = &self.phase else { return None };
-        Some((StatusReason::Explained(explain_unresponsive(&error.reason, self.proof.is_some())), self.since))
+        let phrase = explain_unresponsive(&error.reason, self.proof.is_some());
+        Some((StatusReason { phrase, ..(&error.reason).into() }, self.since))
     }
 
     fn set_partners(&mut self, partners: Partners, now: MonoTime) {

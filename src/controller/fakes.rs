@@ -7,7 +7,6 @@ use crate::agent::{Collected, FailureKind, Observed};
 use crate::config::model::Cluster;
 use crate::config::parse;
 use crate::controller::checkpoint::Checkpoint;
-use crate::controller::daemon::open_listeners::OpenListeners;
 use crate::controller::daemon::{AgentSession, ListContext, ReconcileContext, ReconcileOutcome, Reconciler};
 use crate::controller::facts::update_schedule::UpdateSchedule;
 use crate::controller::facts::view::Flow;
@@ -195,10 +194,9 @@ pub(super) fn plan(state: &mut ClusterState, group: &str, second: u64) -> PlanOu
 }
 
 pub(super) fn reconcile(state: &mut ClusterState, daemon: &str, second: u64) -> ReconcileOutcome {
-    let open_listeners = &mut OpenListeners::default();
     let context = ReconcileContext {
         is_paused: state.drains.is_paused(&name(daemon)),
-        ..reconcile_context(&state.site, &state.schedule, &state.plugin_stats, open_listeners, at(second))
+        ..reconcile_context(&state.site, &state.schedule, &state.plugin_stats, at(second))
     };
     reconcile_with(state.daemons.get_mut(&name(daemon)).unwrap(), context)
 }
@@ -218,7 +216,6 @@ pub(super) fn reconcile_context<'a>(
     site: &'a IndexedCluster,
     schedule: &'a UpdateSchedule,
     plugin_stats: &'a PluginStats,
-    open_listeners: &'a mut OpenListeners,
     now: Now,
 ) -> ReconcileContext<'a> {
     let lists = ListContext {
@@ -233,7 +230,6 @@ pub(super) fn reconcile_context<'a>(
         plugin_stats,
         decompositions: const { &BTreeMap::new() },
         suspected_policies: const { &BTreeMap::new() },
-        open_listeners,
         is_weighed: false,
         is_paused: false,
         disconnected_aggregators: BTreeSet::new(),

@@ -112,7 +112,7 @@ impl Rehearsal {
     /// Passes the intent for each daemon that responds to `visit`, upstream levels first. Returns the conditions that
     /// maestro would report about the settings of the daemons.
     pub(crate) fn reconcile(&mut self, mut visit: impl FnMut(&IndexedCluster, &Name, &Intent<'_>)) -> Vec<Condition> {
-        let Controller { state, open_listeners, .. } = &mut self.controller;
+        let state = &mut self.controller.state;
         let mut names: Vec<Name> = state.daemons.names().cloned().collect();
         names.retain(|name| state.daemons.get(name).is_some_and(Reconciler::is_up));
         names.sort_by_cached_key(|name| {
@@ -123,8 +123,7 @@ impl Rehearsal {
             let incompatible = advertisements::incompatible_aggregators(state, &name);
             let Some((daemon, reports)) = state.daemons.get_with_reports(&name) else { continue };
             let lists = ListContext { reports, names: &BTreeMap::new(), owners_elsewhere: &BTreeMap::new() };
-            let (intent, findings) =
-                daemon.rehearse(&state.site, &state.schedule, lists, open_listeners, incompatible, self.now);
+            let (intent, findings) = daemon.rehearse(&state.site, &state.schedule, lists, incompatible, self.now);
             if let Some(intent) = intent {
                 visit(&state.site, &name, &intent);
             }

@@ -2,7 +2,9 @@
 //! message services, authentication domains and listeners. They are sent once to each daemon process, before any
 //! producer connects ([`crate::ldmsd::operations::subscriptions`]), and again when the desired value changes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+
+use itertools::Itertools;
 
 use super::applied_key::AppliedKey;
 use super::change::{AppliedEntry, Change, Step, with_keys};
@@ -62,7 +64,7 @@ pub(super) fn changes(
         send_once(Subject::Service(*service), None, disable_command(*service).into());
     }
     for domain in config.auth_domains.values() {
-        let options = domain.options.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" ");
+        let options = domain.options.iter().map(|(key, value)| format!("{key}={value}")).join(" ");
         let add = Command::new(Verb::AuthAdd)
             .with(Attribute::Name, &domain.name)
             .with(Attribute::Plugin, &domain.plugin)
@@ -73,8 +75,7 @@ pub(super) fn changes(
         send_once(subject, Some(Step::accepting(delete, GONE)), Step::accepting(add, EXISTS));
     }
     for (subject, listen) in listeners(config) {
-        if was_sent_open(&subject, listen, last_applied) {
-            // The listener exists and cannot be changed. Its record must keep showing that it may be open.
+        if !config.may_have_default_auth && was_sent_open(&subject, listen, last_applied) {
             continue;
         }
         let command = listen_command(listen, &listen.endpoint.auth);
@@ -118,12 +119,6 @@ fn listen_command(ListenWanted { host, endpoint }: &ListenWanted, auth: &AuthDom
 fn was_sent_open(subject: &Subject, listen: &ListenWanted, last_applied: &LastApplied) -> bool {
     let open = listen_command(listen, &AuthDomain::none());
     listen.endpoint.auth.is_omitted && last_applied.remembers(&AppliedEntry::new(subject, &open.to_string()))
-}
-
-/// Returns the ports that should have the daemon's default authentication, but may have none until it restarts.
-pub(crate) fn ports_sent_open(config: &DaemonConfig, last_applied: &LastApplied) -> BTreeSet<u16> {
-    let open = listeners(config).filter(|(subject, listen)| was_sent_open(subject, listen, last_applied));
-    open.map(|(_, listen)| listen.endpoint.port).collect()
 }
 
 fn enable_command(service: MessagingService) -> Command {

@@ -1,7 +1,7 @@
 //! Translates between the controller's bulletins and the values that maestro instances publish in etcd.
 //!
-//! A bulletin that is too large for etcd is published without its list of metric sets, which is all that release 0.5.0
-//! reads. The field [`PACKED`] then holds the complete bulletin in compressed form, if that fits.
+//! A bulletin that is too large for etcd is published without its list of metric sets. The field [`PACKED`] then
+//! holds the complete bulletin in compressed form, if that fits.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use miniz_oxide::deflate::compress_to_vec;

@@ -34,11 +34,8 @@ pub struct MemberRecord {
     pub blind: bool,
     pub members: Vec<Name>,
     /// The options that must be the same for all members, as they are written on a command line.
-    #[serde(default)]
     pub options: String,
-    /// Whether the instance counts aggregators that advertise themselves to the tree of their downstream group.
-    /// Earlier releases do not, and all instances must distribute the daemons by the same rule.
-    #[serde(default)]
+    /// Always true. Without it, maestro 0.10.0 distributes the daemons by another rule.
     pub follows_advertisers: bool,
 }
 
@@ -102,8 +99,6 @@ pub struct Coordinator {
     /// The members whose record in etcd says that they are isolated. This instance is included only once its record is
     /// visible there, because only then do the others take over its daemons.
     pub(super) blind: BTreeSet<Name>,
-    /// The members whose record lacks [`MemberRecord::follows_advertisers`].
-    earlier_releases: BTreeSet<Name>,
     pub(super) recorder: EventRecorder,
     pub(super) logged: LoggedState,
 }
@@ -141,7 +136,6 @@ impl Coordinator {
             probe_successes: 0,
             published: None,
             blind: BTreeSet::new(),
-            earlier_releases: BTreeSet::new(),
             recorder,
             logged: LoggedState::default(),
         }
@@ -209,14 +203,6 @@ impl Coordinator {
             Some(statement) if *member != self.me => self.report_differences(member, statement),
             Some(_) => {}
             None => self.recorder.withdraw(mismatch_id(&self.me, member)),
-        }
-        let has_changed = if statement.as_ref().is_some_and(|statement| !statement.follows_advertisers) {
-            self.earlier_releases.insert(member.clone())
-        } else {
-            self.earlier_releases.remove(member)
-        };
-        if has_changed {
-            self.is_shard_outdated = true;
         }
         if statement.is_some_and(|statement| statement.blind) {
             self.blind.insert(member.clone());
@@ -296,14 +282,7 @@ impl Coordinator {
         // The daemons of a member that has left must not wait.
         let has_member_left = self.eligible.iter().any(|member| !eligible.contains(member));
         self.is_joining = (self.is_joining || self.eligible.is_empty()) && !has_member_left;
-        self.shard = daemons_of(
-            &self.cluster,
-            &self.relations,
-            self.earlier_releases.is_empty(),
-            &self.members,
-            &eligible,
-            &self.me,
-        );
+        self.shard = daemons_of(&self.cluster, &self.relations, &self.members, &eligible, &self.me);
         self.eligible = eligible;
         self.needs_checkpoint = !self.shard.is_subset(&self.daemons);
         let has_lost_some = !self.daemons.is_subset(&self.shard);

@@ -1,6 +1,7 @@
 //! Determines which of the configured members this instance is.
 
 use anyhow::{bail, ensure};
+use itertools::Itertools;
 
 use crate::config::parse::etcd_file::Member;
 use crate::util::Name;
@@ -17,7 +18,7 @@ pub(crate) fn find_self(
     machine: &str,
     is_here: impl Fn(&str) -> bool,
 ) -> anyhow::Result<Name> {
-    let listed = |members: &[&Member]| members.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let listed = |members: &[&Member]| members.iter().join(", ");
     let all: Vec<&Member> = members.iter().collect();
     if let Some(named) = named {
         ensure!(

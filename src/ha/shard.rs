@@ -11,14 +11,13 @@ use crate::util::Name;
 ///
 /// A *tree* consists of groups that collect from each other. One member manages all aggregators of a tree, so that it
 /// decides based on its own observations. Trees are assigned round-robin, starting with the leader. A group also
-/// collects from the aggregators that advertise themselves to it, if `follows_advertisers` is set.
+/// collects from the aggregators that advertise themselves to it.
 ///
 /// The other daemons are split, in natural order, into one block for each of `members`. The block of a member that is
 /// not in `eligible` is spread evenly over the others. The member gets its block back when it returns.
 pub fn daemons_of(
     cluster: &Cluster,
     relations: &Relations,
-    follows_advertisers: bool,
     members: &[Name],
     eligible: &[Name],
     me: &Name,
@@ -26,7 +25,7 @@ pub fn daemons_of(
     let managed = cluster.daemons.iter().filter(|(_, daemon)| daemon.control_endpoint().is_some());
     let (aggregators, others): (Vec<Name>, Vec<Name>) =
         managed.map(|(name, _)| name.clone()).partition(|name| relations.group_of(name).is_some());
-    let trees = tree_numbers_by_group(cluster, relations, follows_advertisers);
+    let trees = tree_numbers_by_group(cluster, relations);
     let holder = |aggregator: &Name| {
         let tree = trees.get(relations.group_of(aggregator)?)?;
         eligible.get(tree % eligible.len().max(1))
@@ -41,14 +40,10 @@ pub fn daemons_of(
 }
 
 /// Returns the tree number of each group. Two groups are in the same tree if either collects from the other.
-fn tree_numbers_by_group<'c>(
-    cluster: &'c Cluster,
-    relations: &Relations,
-    follows_advertisers: bool,
-) -> BTreeMap<&'c Name, usize> {
+fn tree_numbers_by_group<'c>(cluster: &'c Cluster, relations: &Relations) -> BTreeMap<&'c Name, usize> {
     let mut neighbours: BTreeMap<&Name, BTreeSet<&Name>> = BTreeMap::new();
     for (above, group) in &cluster.groups {
-        let advertising = relations.daemons_advertising_to(above).filter(|_| follows_advertisers);
+        let advertising = relations.daemons_advertising_to(above);
         let sources = group.producers.values().map(|producer| &producer.daemon).chain(advertising);
         let below = sources.filter_map(|daemon| relations.group_of(daemon));
         for below in below.filter_map(|below| Some(cluster.groups.get_key_value(below)?.0)) {
@@ -99,7 +94,7 @@ mod tests {
 
     fn shards(cluster: &Cluster, members: &[Name], eligible: &[Name]) -> Vec<BTreeSet<Name>> {
         let relations = Relations::of(cluster);
-        members.iter().map(|me| daemons_of(cluster, &relations, true, members, eligible, me)).collect()
+        members.iter().map(|me| daemons_of(cluster, &relations, members, eligible, me)).collect()
     }
 
     fn shown(shards: &[BTreeSet<Name>]) -> Vec<String> {

@@ -163,7 +163,8 @@ mod tests {
         b.on_member_record(&"a".into(), Some(a.own_record()));
         for instance in [&a, &b] {
             let condition = instance.recorder.condition(mismatch_id(&"a".into(), &"b".into())).unwrap();
-            assert_eq!(condition.key, "found instances of maestro have different options: a has `--x`, b has `--y`");
+            assert_eq!(condition.key, "INSTANCE_MISMATCH a and b");
+            assert!(condition.line().contains("`--x`") && condition.line().contains("`--y`"), "{condition:?}");
         }
         a.on_member_record(&"b".into(), Some(a.own_record()));
         b.on_member_record(&"a".into(), None);

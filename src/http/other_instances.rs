@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::{HeaderMap, HeaderValue};
+use itertools::Itertools;
 use serde::de::DeserializeOwned;
 use tokio::task::{JoinSet, spawn_blocking};
 
@@ -58,7 +59,7 @@ pub(super) async fn merged_placement_inputs(
     if missing.is_empty() {
         return Ok(groups);
     }
-    let missing = missing.into_iter().map(Name::as_str).collect::<Vec<_>>().join(" and ");
+    let missing = missing.into_iter().join(" and ");
     Err(format!("no responding maestro instance manages {missing}{}. Check `maestro_ctrl status`", reasons.concat()))
 }
 

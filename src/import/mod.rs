@@ -37,7 +37,6 @@ pub(crate) use observed::render_running_daemon;
 pub use remark::{Location, Remark, RemarkKind};
 
 use crate::config::model::Cluster;
-use crate::config::parse;
 use crate::config::parse::plugins::PluginTable;
 use crate::util::input::with_line_feeds;
 use crate::util::{Name, hostlist};
@@ -58,17 +57,9 @@ pub struct ConfigurationFile {
 
 impl ConfigurationFile {
     /// Decodes UTF-8, or UTF-16 with a byte order mark. Invalid bytes are replaced, and all lines end in a line feed.
-    pub fn decode(path: String, bytes: Vec<u8>) -> ConfigurationFile {
-        let lossy = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        let mut text = if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
-            parse::decode(&path, bytes.clone()).unwrap_or_else(|_| lossy(&bytes))
-        } else {
-            String::from_utf8(bytes).unwrap_or_else(|error| lossy(error.as_bytes()))
-        };
+    pub fn decode(path: String, bytes: &[u8]) -> ConfigurationFile {
         // Concatenated files have byte order marks in the middle, too.
-        if text.contains('\u{feff}') {
-            text = text.replace('\u{feff}', "");
-        }
+        let mut text = encoding_rs::UTF_8.decode(bytes).0.replace('\u{feff}', "");
         if let Cow::Owned(converted) = with_line_feeds(&text) {
             text = converted;
         }

@@ -3,6 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use itertools::Itertools;
+
 use super::parsed::{ParsedPlugin, PluginOption};
 use crate::config::model::{Plugin, PluginConfig};
 use crate::util::spread::series;
@@ -183,11 +185,11 @@ impl From<SamplerPlugin> for Plugin {
         let default_id = format!("${{{COMPONENT_ID_VARIABLE}}}");
         let config = configs.into_iter().map(|ConfigCommand { is_verbatim, options }| {
             if is_verbatim {
-                let words = options.into_iter().map(|(option, value)| match value {
+                let mut words = options.into_iter().map(|(option, value)| match value {
                     Some(value) => format!("{option}={value}"),
                     None => option,
                 });
-                return PluginConfig::Line(words.collect::<Vec<_>>().join(" "));
+                return PluginConfig::Line(words.join(" "));
             }
             let mut attributes: BTreeMap<String, Vec<String>> = BTreeMap::new();
             for (option, value) in options {

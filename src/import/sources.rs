@@ -218,14 +218,13 @@ fn without_installation(environment: &[String], lines: &[Line], at: &Location, r
 /// Generates the configuration file for one daemon of a YAML file, as for `ldmsd -y`.
 fn generate_from_yaml(yaml: &ConfigurationFile, name: Option<&str>) -> Result<ConfigurationFile, String> {
     let name = Name::from(name.ok_or("`-y` requires `-n NAME` to select a daemon")?);
-    let file =
-        ClusterFile::parse(&yaml.path, yaml.text.clone().into(), Purpose::GenerateFiles).map_err(|diagnostics| {
-            let error = diagnostics.iter().find(|diagnostic| diagnostic.severity == DiagnosticLevel::Error);
-            let first = error.map_or_else(String::new, |error| {
-                format!("; the first is on line {}: {}", error.position.line, error.message)
-            });
-            format!("{} has errors, which `maestro_ctrl check` lists{first}", yaml.path)
-        })?;
+    let file = ClusterFile::parse(&yaml.path, yaml.text.as_bytes(), Purpose::GenerateFiles).map_err(|diagnostics| {
+        let error = diagnostics.iter().find(|diagnostic| diagnostic.severity == DiagnosticLevel::Error);
+        let first = error.map_or_else(String::new, |error| {
+            format!("; the first is on line {}: {}", error.position.line, error.message)
+        });
+        format!("{} has errors, which `maestro_ctrl check` lists{first}", yaml.path)
+    })?;
     let text = StartupFiles::of(&Arc::new(file.cluster)).file(&name).map_err(|error| error.to_string())?;
     Ok(ConfigurationFile { path: yaml.path.clone(), text })
 }

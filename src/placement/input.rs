@@ -237,16 +237,12 @@ struct AdvertisedAlike {
     names: NameSet,
 }
 
-/// maestro 0.3 sends only `owner` and `connected_to`.
 #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 struct AdvertisedUnit {
     owner: Option<u16>,
     connected_to: BTreeSet<u16>,
-    #[serde(default)]
     home: Option<u16>,
-    #[serde(default)]
     targets: BTreeSet<u16>,
-    #[serde(default = "Weight::unit")]
     weight: Weight,
 }
 
@@ -305,7 +301,7 @@ impl TryFrom<SerializedPlacementInput> for PlacementInput {
         let mut advertised = BTreeMap::new();
         for AdvertisedAlike { each, names } in serialized.advertised {
             let AdvertisedUnit { owner, connected_to, home, targets, weight } = each;
-            let reach = Reach::new(if targets.is_empty() { connected_to.clone() } else { targets }, connected_to);
+            let reach = Reach::new(targets, connected_to);
             units.extend(names.iter().map(|name| (name.clone(), Unit { weight, home, owner, standby: None })));
             advertised.extend(names.iter().map(|name| (name.clone(), reach.clone())));
         }

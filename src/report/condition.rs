@@ -20,7 +20,7 @@ pub type Cases = Vec<(u64, NameSet)>;
 #[serde(default)]
 pub struct Condition {
     pub code: Code,
-    /// The identifier that scripts use to match notifications. maestro itself uses [`Condition::id`].
+    /// [`ConditionId::key`], for scripts.
     pub key: String,
     #[serde(rename = "tone")]
     pub severity: Severity,
@@ -243,6 +243,7 @@ impl Condition {
     }
 
     pub(super) fn declared(self, code: Code, details: Details) -> Condition {
-        Condition { code, details, ..self }
+        let key = ConditionId::new(code.clone(), &*self.object).key();
+        Condition { code, key, details, ..self }
     }
 }

@@ -6,13 +6,14 @@
 //! [`status`] holds the status of a cluster, and derives conditions and notifications from it.
 
 mod addresses;
+mod answer;
 pub mod catalog;
 mod code;
-pub(crate) mod compatibility;
 mod condition;
 mod condition_log;
 mod deferred_lines;
 mod details;
+mod down_reason;
 mod event;
 mod event_filter;
 pub mod incidents;
@@ -24,16 +25,18 @@ pub mod status;
 mod template;
 mod way;
 
+pub use answer::Answer;
 pub use catalog::severity::{Impact, Severity};
 pub use code::Code;
-pub use compatibility::{Answer, DownCause, DownReason, Rejection, StatusReason};
 pub use condition::{Cases, Condition, ConditionId};
 pub(crate) use condition_log::{ConditionLog, Endings};
+pub use down_reason::{DownCause, DownReason, Rejection};
 pub use event::{ClusterEvent, Gap, MetricUpdate, Moving};
 pub use event_filter::{EventFilter, select};
 pub(crate) use log_layer::EventLogLayer;
 pub use logged_event::LoggedEvent;
 pub(crate) use logged_event::{complete_since_ms, now_ms};
 pub use recorder::EventRecorder;
+pub use status::reason::StatusReason;
 pub use template::{MessageTemplate, TOGETHER_MS};
 pub(crate) use template::{clock, utc};

@@ -3,6 +3,7 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use humantime::format_rfc3339_seconds;
+use jiff::civil::datetime;
 use serde::{Deserialize, Serialize};
 
 use crate::util::NameSet;
@@ -75,8 +76,6 @@ pub(crate) fn utc(ms: u64) -> String {
 
 /// Formats a UTC time as `19:54`, or as `2026-03-01 19:54` if it is not today.
 pub(crate) fn clock(ms: u64, now_ms: u64) -> String {
-    let [then, now] = [ms, now_ms].map(utc);
-    let (day, time) = then.split_once('T').unwrap_or_default();
-    let time = time.get(..5).unwrap_or_default();
-    if now.starts_with(day) { time.to_owned() } else { format!("{day} {time}") }
+    let [then, now] = [ms, now_ms].map(|ms| datetime(1970, 1, 1, 0, 0, 0, 0).saturating_add(Duration::from_millis(ms)));
+    then.strftime(if then.date() == now.date() { "%H:%M" } else { "%F %H:%M" }).to_string()
 }

@@ -17,7 +17,7 @@ use super::task::{Task, result_of};
 use super::{ConfigEvent, ExemptionStore, Update};
 use crate::config::model::{Cluster, EVERY_DAEMON, ExemptionMap, Exemptions};
 use crate::config_store::{
-    EtcdStore, ExemptionChanges, ExemptionFile, ExemptionKeys, Flag, LocalCopies, StateKind, StoreError, UnreadableFile,
+    EtcdStore, ExemptionChanges, ExemptionFile, ExemptionKeys, LocalCopies, StateKind, StoreError, UnreadableFile,
 };
 use crate::report::catalog::events::configuration::{DrainAddressChanged, DrainOrphaned, DrainsUnreadable};
 use crate::report::catalog::host::{ExemptionKind, StateFileUnreadable};
@@ -74,7 +74,7 @@ impl ExemptionWatcher {
             readings,
             recorder,
         );
-        let marked = mirror.as_ref().filter(|copies| copies.has_flag(prefix, Flag::Marked));
+        let marked = mirror.as_ref().filter(|copies| copies.is_marked(prefix));
         let mut is_marked = true;
         for kind in EXEMPTION_KINDS {
             let known = marked.and_then(|copies| ExemptionFile::of(copies, prefix, kind).read().ok());
@@ -88,7 +88,7 @@ impl ExemptionWatcher {
             tokio::spawn(follow_keys(keys, kind, sender.clone()));
         }
         if is_marked && let Some(copies) = &mirror {
-            copies.set_flag(prefix, Flag::Marked);
+            copies.mark(prefix);
         }
         Ok(ExemptionWatcher { mirror, ..watcher })
     }

@@ -123,8 +123,7 @@ impl FileClaim {
     }
 
     async fn retry(&mut self) {
-        // Releases up to 0.4.0 accept no connection, and further ones would fill their backlog. The connection ends
-        // with their process.
+        // A holder that is stopped accepts no connection, and further ones would fill its backlog.
         if let State::Taken(Some(peer)) = &mut self.state {
             let mut buffer = [0; MAX_ADDRESS_BYTES];
             let length = peer.connection.read(&mut buffer).await.unwrap_or(0);

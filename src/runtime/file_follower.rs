@@ -10,7 +10,7 @@ use super::ConfigEvent;
 use super::large_removals::RemovalGuard;
 use crate::config::model::Cluster;
 use crate::config::parse::{self, ClusterFile, Diagnostic, DiagnosticLevel, Purpose};
-use crate::config_store::{FileEvent, Flag, LocalCopies, read_file};
+use crate::config_store::{FileEvent, LocalCopies, read_file};
 use crate::report::catalog::configuration::{ConfigOrigin, FileInvalid, FileUnreadable};
 use crate::report::catalog::events::configuration::{FileErrors, FileWarning};
 use crate::report::{ClusterEvent, Condition};
@@ -18,7 +18,6 @@ use crate::util::Name;
 
 pub(crate) struct FileFollower {
     path: PathBuf,
-    copies: Option<LocalCopies>,
     guard: RemovalGuard,
     /// The state in which the file was last seen.
     seen: FileEvent,
@@ -43,11 +42,11 @@ impl FileFollower {
         copies: Option<LocalCopies>,
         max_removed: u8,
     ) -> anyhow::Result<(FileFollower, Option<Condition>)> {
-        let copy = copies.as_ref().and_then(|copies| copies.read_cluster(&state_file_stem(path)));
+        let copy = copies.and_then(|copies| copies.read_cluster(&state_file_stem(path)));
         let has_copy = copy.is_some();
         let guard = RemovalGuard::new(ConfigOrigin::File(path.into()), max_removed, copy.unwrap_or_default().into());
         let seen = read_file(path).await;
-        let mut follower = FileFollower { path: path.into(), copies, guard, seen, is_unusable: false };
+        let mut follower = FileFollower { path: path.into(), guard, seen, is_unusable: false };
         let event = match follower.parse() {
             Err(Unusable::Unreadable(reason)) if !has_copy => bail!("{reason}"),
             Err(Unusable::Invalid(diagnostics)) if !has_copy => bail!("{}", parse::report(&diagnostics)),
@@ -79,13 +78,10 @@ impl FileFollower {
 
     fn parse(&self) -> Result<ClusterFile, Unusable> {
         let bytes = match &self.seen {
-            FileEvent::Changed(bytes) => bytes.clone(),
+            FileEvent::Changed(bytes) => bytes,
             FileEvent::Unreadable(reason) => return Err(Unusable::Unreadable(reason.clone())),
         };
-        let name = state_file_stem(&self.path);
-        let is_checked = self.copies.as_ref().is_none_or(|copies| copies.has_flag(&name, Flag::Checked));
-        let purpose = if is_checked { Purpose::Run } else { Purpose::Upgrade(self.active()) };
-        ClusterFile::parse(&self.path.display().to_string(), bytes, purpose).map_err(Unusable::Invalid)
+        ClusterFile::parse(&self.path.display().to_string(), bytes, Purpose::Run).map_err(Unusable::Invalid)
     }
 
     fn decide(&mut self, file: Result<ClusterFile, Unusable>, is_reload: bool) -> Option<ConfigEvent> {
@@ -94,7 +90,6 @@ impl FileFollower {
             Ok(file) => file,
             Err(unusable) => return Some(self.refuse(unusable)),
         };
-        let is_checked = !file.has_tolerated_errors();
         let cluster = Arc::new(file.cluster);
         // Reloading a configuration that has been reported as held back confirms it.
         let is_confirmed = is_reload && self.guard.is_held(&cluster);
@@ -103,10 +98,6 @@ impl FileFollower {
         }
         for warning in file.warnings {
             ClusterEvent::from(FileWarning { path: self.path.clone(), diagnostic: warning.to_string() }).log_only();
-        }
-        // The flag must not create the directory, because the command may still fail.
-        if is_checked && let Some(copies) = self.copies.as_ref().filter(|copies| copies.directory().exists()) {
-            copies.set_flag(&state_file_stem(&self.path), Flag::Checked);
         }
         self.guard.activate(cluster, None).or_else(|| was_unusable.then(|| self.guard.unchanged()))
     }
@@ -149,13 +140,8 @@ mod tests {
         let path = PathBuf::from("cluster.yaml");
         let whole = Arc::new(parse::parse_valid(&yaml));
         let guard = RemovalGuard::new(ConfigOrigin::File(path.clone()), 25, whole);
-        let mut source = FileFollower {
-            path,
-            copies: None,
-            guard,
-            seen: FileEvent::Changed(yaml.clone().into()),
-            is_unusable: false,
-        };
+        let mut source =
+            FileFollower { path, guard, seen: FileEvent::Changed(yaml.clone().into()), is_unusable: false };
         for (text, expected) in
             [(cut_off, ConfigHeldBack::CODE), ("daemons: 7", FileInvalid::CODE), (cut_off, ConfigHeldBack::CODE)]
         {

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::HistoryEntry;
 use super::active_config::ActiveConfig;
 use crate::config::model::Exemption;
-use crate::config_store::{Edition, ExemptionFile, Flag, LocalCopies, StateKind, Tree, layout};
+use crate::config_store::{Edition, ExemptionFile, LocalCopies, StateKind, Tree, layout};
 use crate::controller::{DaemonEntry, HomeAssignment};
 use crate::report::LoggedEvent;
 use crate::report::status::notifications::NotificationState;
@@ -129,8 +129,8 @@ fn state_directories_of_each_release_lose_no_field() {
                 "etcd" => assert_round_trip::<Vec<String>>(&place, &text),
                 "revision" => assert_eq!(copies.read_revision(CLUSTER), Some(text.parse().unwrap())),
                 "saved" => assert_eq!(copies.read_save_revision(CLUSTER), Some(text.parse().unwrap())),
-                "checked" => assert!(copies.has_flag(CLUSTER, Flag::Checked)),
-                "marked" => assert!(copies.has_flag(CLUSTER, Flag::Marked)),
+                "checked" => assert_eq!(text, "", "{place} is a flag without data"),
+                "marked" => assert!(copies.is_marked(CLUSTER)),
                 _ => panic!("nothing reads {place}"),
             }
         }

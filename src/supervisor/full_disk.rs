@@ -181,7 +181,7 @@ mod tests {
     fn faults_that_lose_rows_are_critical() {
         let daemons: NameSet = ["top-1", "top-2"].into_iter().map(Name::from).collect();
         let fact = |fault: DiskFault| fault.condition(&daemons, Path::new("/data/csv"), false);
-        let key = "found the disk of top-[1-2] is full, /data/csv has no room left";
+        let key = "DISK_FULL /data/csv";
         assert_eq!((fact(DiskFault::Full).severity, &*fact(DiskFault::Full).key), (Severity::Critical, key));
         assert_eq!(fact(DiskFault::ReadOnly).severity, Severity::Critical);
         assert_eq!(

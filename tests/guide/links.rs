@@ -52,17 +52,6 @@ fn resolves(page: &Path, link: &str) -> bool {
 }
 
 #[test]
-fn redirects_of_the_book_resolve() {
-    let settings = fs::read_to_string(root().join("config/book.toml")).unwrap();
-    let targets: Vec<&str> = settings.lines().filter_map(|line| Some(line.split_once("\" = ")?.1)).collect();
-    assert!(!targets.is_empty());
-    for target in targets {
-        let link = target.trim_matches('"').replace(".html", ".md");
-        assert!(resolves(&root().join("src/guide/SUMMARY.md"), &link), "{target}");
-    }
-}
-
-#[test]
 fn relative_links_and_anchors_resolve() {
     let mut broken = Vec::new();
     let mut checked = 0;

@@ -18,7 +18,7 @@ use crate::site::{
 pub(crate) const RECORDING_SCRIPT: &str = "cat >> told";
 
 /// The `key` of notifications about samplers that are down.
-const SAMPLERS_DOWN: &str = "samplers";
+const SAMPLERS_DOWN: &str = "SAMPLER_DOWN";
 
 impl Site {
     /// Atomically writes the notification script `notify.sh`.
@@ -30,7 +30,7 @@ impl Site {
 
     /// Waits until the notifications about down aggregators have exactly these values of `event`.
     pub(crate) async fn until_loss_notified(&self, wanted: &[&str]) -> Vec<Value> {
-        self.until_notified("down agg-[1-3]", wanted).await
+        self.until_notified("AGGREGATOR_DOWN agg-[1-3]", wanted).await
     }
 
     /// Returns all notifications that the command has recorded.
@@ -232,7 +232,7 @@ async fn loss_of_the_store_before_the_first_start_is_notified_with_its_nodes() {
     site.write_command(RECORDING_SCRIPT);
     site.sim_command("kill", &["top"]);
     let _maestro = site.notifying_maestro().await;
-    let received = site.until_notified("down top", &["begins"]).await;
+    let received = site.until_notified("AGGREGATOR_DOWN top", &["begins"]).await;
     assert_eq!(received[0]["what"], "top is down, and nothing is stored for 8 nodes");
 }
 

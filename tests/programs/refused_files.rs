@@ -4,7 +4,7 @@ use std::fs;
 
 use maestro::config_store::{Tree, layout};
 
-use crate::site::{Counters, MISTYPED, Maestro, Site, TIMEOUT, WITH_ETCD, WITH_FILE, store};
+use crate::site::{Counters, MISTYPED, Maestro, Site, WITH_ETCD, WITH_FILE, store};
 
 const WITHOUT_UNIT: (&str, &str) = ("name: meminfo, interval: 1s", "name: meminfo, interval: 60");
 
@@ -92,32 +92,6 @@ async fn removal_that_a_start_holds_back_is_confirmed_by_the_command_in_the_mess
     let command = advice.split('`').nth(1).unwrap();
     assert!(site.command("sh").args(["-c", command]).status().unwrap().success(), "{command}");
     site.until_placed([&[1], &[], &[]]).await;
-}
-
-#[tokio::test]
-async fn file_with_a_new_error_starts_only_if_an_earlier_release_was_running_it() {
-    let site = Site::without_daemons();
-    site.write("cluster.yaml", &[WITHOUT_UNIT]);
-    let mut first = site.maestro(&WITH_FILE);
-    assert_eq!(first.process.exit_code_within(TIMEOUT).await, Some(1));
-    assert!(first.log().contains("cluster.yaml:47:"), "{}", first.log());
-
-    // Up to 0.3.0, the copy has `none` for an omitted `auth`.
-    let yaml = site.yaml(&[("xprt: sock", "xprt: sock\n        auth: none")]);
-    let mut cluster = maestro::config::parse::read_cluster("cluster.yaml", &yaml).0.unwrap();
-    let meminfo = cluster.plugins.values_mut().find(|plugin| plugin.plugin == "meminfo").unwrap();
-    meminfo.interval = Some(maestro::util::Interval::parse("60").unwrap());
-    let stem = site.path("cluster.yaml").display().to_string().replace('/', "%2F");
-    fs::create_dir_all(site.path("state/maestro/files")).unwrap();
-    let copy = serde_json::to_string(&layout::write(&cluster)).unwrap();
-    site.write_text(&format!("state/maestro/files/{stem}.json"), &copy);
-    for _ in 0..2 {
-        let maestro = site.configured_maestro(&WITH_FILE).await;
-        maestro.process.signal("HUP");
-        maestro.until_event("CONFIG_UNCHANGED").await;
-        assert_eq!(maestro.count_in_log("CONFIG_INVALID"), 0, "{}", maestro.log());
-        maestro.end("TERM").await;
-    }
 }
 
 #[tokio::test]

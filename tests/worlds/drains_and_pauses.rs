@@ -2,7 +2,7 @@
 
 use maestro::config::model::Exemption;
 use maestro::ldmsd::{Attribute, Command, Verb};
-use maestro::report::catalog::collection::{CollectionObstacle, ProducersNotCollected};
+use maestro::report::catalog::collection::CollectionObstacle;
 use maestro::report::catalog::daemons::ClusterPaused;
 use maestro::report::catalog::events::daemons::ExternalChangeReverted;
 use maestro::report::status::{Maestro, Status, Verdict};
@@ -136,9 +136,9 @@ fn global_pause_prevents_failover_and_is_shown_in_the_status() {
     assert_eq!(status.verdict(0), Verdict::Critical);
     let conditions = &status.assessment.conditions;
     assert!(conditions.iter().any(|condition| condition.code == ClusterPaused::CODE), "{conditions:#?}");
-    let uncollected = conditions.iter().filter_map(|condition| condition.details.get::<ProducersNotCollected>());
-    let obstacles: Vec<String> = uncollected.map(|uncollected| uncollected.obstacle.key()).collect();
-    assert!(obstacles.contains(&CollectionObstacle::FailoverPaused.key()), "{conditions:#?}");
+    let uncollected = status.groups.iter().flat_map(|group| &group.uncollected);
+    let obstacles: Vec<&str> = uncollected.map(|entry| entry.cause_key.as_str()).collect();
+    assert!(obstacles.contains(&CollectionObstacle::FailoverPaused.name()), "{conditions:#?}");
     world.restart(&name("l1-agg-2"));
     world.stop_maestro();
     world.start_maestro();

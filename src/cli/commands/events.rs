@@ -90,7 +90,6 @@ pub async fn events(selection: &Selection, arguments: &EventsArguments) -> anyho
     } else {
         events.retain(|event| period_ms.contains(&event.at_ms));
     }
-    // The codes are not sent with the request, because earlier releases of maestro ignore them.
     let is_shown = |event: &LoggedEvent| {
         (event.is_warning || event.reports_loss() || !arguments.warnings) && event.matches_codes(&arguments.codes)
     };

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::Args;
+use itertools::Itertools;
 
 use crate::cli;
 use crate::cli::time::parse_time_left;
@@ -26,7 +27,7 @@ pub(super) struct ExemptionOptions {
 }
 
 fn parse_reason(text: &str) -> Result<String, String> {
-    let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let words = text.split_whitespace().join(" ");
     if words.chars().count() > MAX_REASON_CHARACTERS {
         return Err(format!("the reason must not be longer than {MAX_REASON_CHARACTERS} characters"));
     }

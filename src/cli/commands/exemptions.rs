@@ -201,7 +201,7 @@ impl ExemptionTarget {
                 }
                 bail!(
                     "the change for {} is stored, but the running maestro has not applied it within {} s. maestro may \
-                     have lost its connection to etcd, use another state directory, or be an earlier release. Check \
+                     have lost its connection to etcd, or use another state directory. Check \
                      `maestro_ctrl \
                      status`",
                     missing.excerpt(),

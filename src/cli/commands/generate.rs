@@ -73,7 +73,7 @@ pub async fn generate(
 /// The cluster cannot be read or has no such daemon, or a v4 file cannot express the daemon's configuration.
 async fn print(
     selection: &Selection,
-    purpose: Purpose<'_>,
+    purpose: Purpose,
     daemon: &str,
     version: Option<Numbering>,
 ) -> anyhow::Result<()> {
@@ -150,7 +150,7 @@ pub async fn write_files(
 
 async fn prepare(
     selection: &Selection,
-    purpose: Purpose<'_>,
+    purpose: Purpose,
     version: Option<Numbering>,
 ) -> anyhow::Result<(Arc<Cluster>, StartupFiles)> {
     let cluster = match &selection.ldms_config {

@@ -191,7 +191,7 @@ fn read_one(path: &Path) -> anyhow::Result<ConfigurationFile> {
         (path.display().to_string(), input::read_file(path, SizeLimit::CONFIGURATION))
     };
     let bytes = bytes.with_context(|| cannot_read(&name))?;
-    Ok(ConfigurationFile::decode(name, bytes))
+    Ok(ConfigurationFile::decode(name, &bytes))
 }
 
 /// Reads the files that one `include` or command names. The size limit applies to their sum.

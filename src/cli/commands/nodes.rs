@@ -77,25 +77,12 @@ pub async fn nodes(selection: &Selection, arguments: &NodesArguments) -> anyhow:
 }
 
 async fn query_nodes(maestro: &Finder, names: &[String], only: NodeFilter) -> anyhow::Result<Vec<Node>> {
-    Ok(select(query_by_names(maestro, &request_path(only), names).await?, only))
-}
-
-/// Returns the URL path that lists the samplers. Earlier releases ignore `drained`, and omit drained samplers if `down`
-/// or `late` is set. So a request for drained samplers fetches all samplers.
-fn request_path(only: NodeFilter) -> String {
-    let NodeFilter { down, late, .. } = if only.drained { NodeFilter::default() } else { only };
-    format!("/nodes?down={down}&late={late}")
-}
-
-/// Filters and sorts the samplers in a response, and computes their severity (`tone`), which earlier releases omit.
-fn select(mut nodes: Vec<Node>, only: NodeFilter) -> Vec<Node> {
-    for node in &mut nodes {
-        node.severity = node.assess();
-    }
-    nodes.retain(|node| only.has(node));
+    let NodeFilter { down, late, drained } = only;
+    let path = format!("/nodes?down={down}&late={late}&drained={drained}");
+    let mut nodes: Vec<Node> = query_by_names(maestro, &path, names).await?;
     nodes.sort_by(|one, other| one.name.cmp(&other.name));
     nodes.dedup_by(|one, other| one.name == other.name);
-    nodes
+    Ok(nodes)
 }
 
 /// Prints the names of all daemons.
@@ -189,7 +176,7 @@ fn remarks(node: &Node, is_wide: bool, now_ms: u64) -> String {
         remarks.push(if is_wide { describe_exemption("paused", pause, now_ms) } else { "paused".to_owned() });
     }
     if let DaemonState::Down { reason } = &node.state {
-        remarks.push(reason.explain());
+        remarks.push(reason.to_string());
     }
     if !node.why.is_empty() {
         remarks.push(node.why.clone());
@@ -209,33 +196,14 @@ fn remarks(node: &Node, is_wide: bool, now_ms: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::Severity;
-
-    /// A response without `tone`, as from an earlier release: n1 is up, n2 is down, and n3 is drained and down.
-    fn earlier_response() -> Vec<Node> {
-        let down = serde_json::json!({ "is": "down", "reason": "gone" });
-        let drain = serde_json::json!({ "since_ms": 0, "until_ms": 7_200_000, "by": "anna", "reason": "DIMM" });
-        let nodes = serde_json::json!([
-            { "name": "n1", "host": "h1", "state": { "is": "up" } },
-            { "name": "n2", "host": "h2", "state": down },
-            { "name": "n3", "host": "h3", "state": down, "out_of_service": drain },
-        ]);
-        serde_json::from_value(nodes).unwrap()
-    }
-
-    #[test]
-    fn drained_filter_works_with_a_maestro_that_ignores_it() {
-        let severities = |only| select(earlier_response(), only).iter().map(|node| node.severity).collect::<Vec<_>>();
-        let drained = NodeFilter { drained: true, ..NodeFilter::default() };
-        let down_or_drained = NodeFilter { down: true, ..drained };
-        assert_eq!(request_path(down_or_drained), request_path(NodeFilter::default()));
-        assert_eq!(severities(drained), [Severity::Drained]);
-        assert_eq!(severities(down_or_drained), [Severity::Critical, Severity::Drained]);
-    }
 
     #[test]
     fn drain_table_has_the_age_author_end_and_reason() {
-        let table = drain_table(&earlier_response(), 42_000);
+        let node = serde_json::json!({
+            "name": "n3", "host": "h3", "tone": "drained", "state": { "is": "down", "reason": "gone" },
+            "out_of_service": { "since_ms": 0, "until_ms": 7_200_000, "by": "anna", "reason": "DIMM" },
+        });
+        let table = drain_table(&[serde_json::from_value(node).unwrap()], 42_000);
         let row = table.lines().nth(1).unwrap();
         let cells: Vec<&str> = row.split("  ").map(str::trim).filter(|cell| !cell.is_empty()).collect();
         assert_eq!(cells, ["n3", "down", "42 s ago", "anna", "02:00 UTC", "DIMM"]);

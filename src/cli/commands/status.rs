@@ -17,7 +17,7 @@ use crate::cli::target::name_query::query_by_names;
 use crate::http::QueryError;
 use crate::report::catalog::daemons::ClockSkew;
 use crate::report::catalog::plugins::NoPlugins;
-use crate::report::status::daemon_detail::{about, condition_lines, conditions_of, steps};
+use crate::report::status::daemon_detail::{about, condition_lines};
 use crate::report::status::nodes::findings_for;
 use crate::report::status::text::{overview, wrap_below_first_line};
 use crate::report::status::{DaemonCondition, DaemonDetail, DaemonState, DataPath, Status, Verdict};
@@ -160,11 +160,6 @@ async fn query_and_format(
     let mut daemons: Vec<DaemonDetail> = query_by_names(maestro, "/story?", &arguments.names).await?;
     daemons.sort_by(|one, other| one.daemon.cmp(&other.daemon));
     daemons.dedup_by(|one, other| one.daemon == other.daemon);
-    // Earlier releases report conditions and pauses only in the status.
-    for detail in daemons.iter_mut().filter(|detail| detail.conditions.is_empty()) {
-        detail.conditions = conditions_of(&detail.daemon, &status);
-        detail.paused = status.pause_of(&detail.daemon).cloned();
-    }
     let verdict = verdict_for_daemons(&daemons, &status);
     if arguments.json {
         return Ok((json(&daemons)?, verdict));
@@ -217,12 +212,10 @@ fn is_collected(way: &DataPath) -> bool {
     way.why.is_none() && (way.aggregator.is_some() || way.is_unmanaged) && way.on.iter().all(is_collected)
 }
 
-/// Returns the warnings that count towards the result. Earlier releases do not say which do, except for a wrong clock.
+/// Returns the warnings that count towards the result.
 fn warnings(daemons: &[DaemonDetail]) -> impl Iterator<Item = &DaemonCondition> {
     let conditions = daemons.iter().filter(|detail| detail.drained.is_none()).flat_map(|detail| &detail.conditions);
-    conditions.filter(|condition| {
-        condition.severity == Severity::Warning && (condition.affects_result || condition.code == ClockSkew::CODE)
-    })
+    conditions.filter(|condition| condition.severity == Severity::Warning && condition.affects_result)
 }
 
 fn verdict_for_daemons(daemons: &[DaemonDetail], status: &Status) -> Verdict {
@@ -303,9 +296,8 @@ pub(super) fn format_daemon(detail: &DaemonDetail, status: &Status) -> String {
 /// Appends a line for each route of the samples from `way` to a store or to the last aggregator. `before` is the text
 /// of the route so far.
 fn append_route_lines(way: &DataPath, before: &str, lines: &mut Vec<String>) {
-    let steps = if way.steps.is_empty() { steps(way) } else { way.steps.clone() };
-    let stores = steps.get(1).map(|stores| format!(" [{stores}]")).unwrap_or_default();
-    let route = format!("{before} -> {}{stores}", steps[0]);
+    let stores = way.steps.get(1).map(|stores| format!(" [{stores}]")).unwrap_or_default();
+    let route = format!("{before} -> {}{stores}", way.steps.first().map_or("", String::as_str));
     if way.on.is_empty() {
         lines.push(route.clone());
     }
@@ -319,6 +311,8 @@ mod tests {
     use crate::util::Name;
 
     fn way(producer: &str, aggregator: &str, stores: &[&str], on: Vec<DataPath>) -> DataPath {
+        let steps =
+            [aggregator.to_owned()].into_iter().chain(stores.iter().map(|name| format!("stores {name}"))).collect();
         let stores = stores.iter().map(|name| Name::from(*name)).collect();
         DataPath {
             producer: producer.into(),
@@ -328,7 +322,7 @@ mod tests {
             is_unmanaged: false,
             stores,
             on,
-            steps: Vec::new(),
+            steps,
         }
     }
 

@@ -19,10 +19,6 @@ pub(super) const ACTIONS: [(&str, &str); 5] = [
 /// The command of a line that has neither a command nor one of the [`ACTIONS`].
 pub(super) const DEFAULT_ACTION: &str = "load";
 
-/// The options that are refused before a command that lacks them. All others cause a warning, because scripts that give
-/// them must keep working.
-pub(super) const STRICT_OPTIONS: [&str; 3] = ["json", "live", "strict"];
-
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("generate").multiple(true).args(["generate_config_path", "daemon_name"]))]
 pub(super) struct ActionFlags {

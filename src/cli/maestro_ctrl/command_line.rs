@@ -7,7 +7,7 @@ use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, FromArgMatches};
 
-use super::action_flags::{ACTIONS, DEFAULT_ACTION, STRICT_OPTIONS};
+use super::action_flags::{ACTIONS, DEFAULT_ACTION};
 use super::arguments::{Arguments, Command, LDMS_CONFIG};
 use super::messages::MessageOptions;
 use crate::cli::commands::Selection;
@@ -71,7 +71,7 @@ pub(super) fn parse(program: &clap::Command, words: &[OsString]) -> Result<Invoc
     };
     let name = command.get_name();
 
-    let (mut before, mut after, mut optional) = (Vec::new(), vec![OsString::from(name)], Vec::new());
+    let (mut before, mut after) = (Vec::new(), vec![OsString::from(name)]);
     for option in leading {
         let id = find_option(program, option.name).map(|arg| arg.get_id().as_str());
         let is_flag = find_option(program, option.name).is_some_and(Arg::is_hide_set);
@@ -80,7 +80,6 @@ pub(super) fn parse(program: &clap::Command, words: &[OsString]) -> Result<Invoc
         match action {
             Some(action) if action == name && !is_own => {}
             Some(action) if !is_own => return Err(two_actions(program, option.name, action, name)),
-            None if is_flag && id.is_some_and(|id| !STRICT_OPTIONS.contains(&id)) => optional.push(option),
             _ if is_own => after.extend_from_slice(option.words),
             _ if is_flag => {
                 let message = format!("{} does not apply to `{name}`", option.name);
@@ -89,17 +88,7 @@ pub(super) fn parse(program: &clap::Command, words: &[OsString]) -> Result<Invoc
             _ => before.extend_from_slice(option.words),
         }
     }
-    let mut warnings = Vec::new();
-    for option in optional {
-        // Whether the command takes an option can depend on its other options.
-        if matches_of(&[&before, &after, option.words, trailing].concat()).is_ok() {
-            after.extend_from_slice(option.words);
-        } else {
-            before.extend_from_slice(option.words);
-            warnings.push(no_effect(option.name, name));
-        }
-    }
-    invocation(program, &matches_of(&[&before, &after, trailing].concat())?, warnings)
+    invocation(program, &matches_of(&[&before, &after, trailing].concat())?)
 }
 
 /// Returns the command that the flags of a line without a command stand for.
@@ -145,7 +134,7 @@ fn find_option<'c>(command: &'c clap::Command, name: &str) -> Option<&'c Arg> {
     })
 }
 
-fn invocation(program: &clap::Command, matches: &ArgMatches, mut warnings: Vec<String>) -> Result<Invocation, Refusal> {
+fn invocation(program: &clap::Command, matches: &ArgMatches) -> Result<Invocation, Refusal> {
     let Arguments { command, cluster, prefix, address, ldms_config, messages, .. } =
         Arguments::from_arg_matches(matches)?;
     let (Some(command), Some((name, own))) = (command, matches.subcommand()) else {
@@ -170,6 +159,7 @@ fn invocation(program: &clap::Command, matches: &ArgMatches, mut warnings: Vec<S
         address,
         ..Selection::default()
     };
+    let mut warnings = Vec::new();
     for &id in unused_selection(&command, &selection) {
         if is_given(matches, id) || (id == LDMS_CONFIG && selected.is_some()) {
             warnings.push(no_effect(&format!("--{id}"), name));
@@ -254,25 +244,13 @@ mod tests {
             ("--max-removed 10 rollback", "rollback --max-removed 10"),
             ("--json --exit-code --diff rollback 2", "rollback 2 --diff --json --exit-code"),
             ("--json history", "history --json"),
+            ("--verbose rollback --diff", "rollback --diff --verbose"),
             ("--reason status --wait drain a", "drain a --wait --reason status"),
             ("--down nodes", "nodes --down"),
             ("--down a plan", "plan --down a"),
         ] {
             assert_eq!(effect(line), effect(usual), "{line}");
             assert!(parsed(line).unwrap().warnings.is_empty(), "{line}");
-        }
-    }
-
-    #[test]
-    fn option_without_a_meaning_is_ignored_with_a_warning() {
-        for (line, option, usual) in [
-            ("--max-removed 10 status", "--max-removed", "status"),
-            ("--exit-code rollback", "--exit-code", "rollback"),
-            ("--ldmsd p drain a", "--ldmsd", "drain a"),
-            ("-y c.yaml --check --verbose", "--verbose", "check c.yaml"),
-        ] {
-            assert_eq!(effect(line), effect(usual), "{line}");
-            assert!(matches!(&parsed(line).unwrap().warnings[..], [only] if only.starts_with(option)), "{line}");
         }
     }
 
@@ -311,6 +289,12 @@ mod tests {
             "rollback --exit-code",
             "--strict dump",
             "status --max-removed 10",
+            "--max-removed 10 status",
+            "--exit-code rollback",
+            "-y c.yaml --check --verbose",
+            "--ldmsd p drain a",
+            "--local_path d status",
+            "--ldms-version 4.4 load c.yaml",
             "--max-removed 101 status",
             "-y a.yaml load b.yaml",
             "check",

@@ -1,6 +1,7 @@
 //! Extends the generated shell completions with daemon names, which the shell queries from the running maestro.
 
 use clap_complete::Shell;
+use itertools::Itertools;
 
 /// The program whose commands take names.
 pub(super) const PROGRAM: &str = "maestro_ctrl";
@@ -62,7 +63,7 @@ pub(super) fn with_names(shell: Shell, script: String) -> String {
                     line.to_owned()
                 }
             };
-            format!("{first}\n{ZSH}{}\n", rest.lines().map(named).collect::<Vec<_>>().join("\n"))
+            format!("{first}\n{ZSH}{}\n", rest.lines().map(named).join("\n"))
         }
         _ => script + FISH,
     }

@@ -1,6 +1,7 @@
 //! The reference of a program and its subcommands in Markdown, for `src/guide/command_line.md`.
 
 use clap::{Arg, Command};
+use itertools::Itertools;
 
 use super::{sections, synopsis};
 
@@ -67,7 +68,7 @@ fn usage(command: &Command, name: &str) -> String {
 fn spelling(arg: &Arg) -> String {
     let short = arg.get_short().map(|short| format!("-{short},"));
     let long = arg.get_long().map(|long| format!("--{long}"));
-    format!("`{}`", [short, long, synopsis::value(arg)].into_iter().flatten().collect::<Vec<_>>().join(" "))
+    format!("`{}`", [short, long, synopsis::value(arg)].into_iter().flatten().join(" "))
 }
 
 fn description(arg: &Arg, command: &Command) -> String {
@@ -110,7 +111,7 @@ fn table(heading: &str, rows: impl Iterator<Item = (String, String)>) -> String 
 
 /// Converts help text to one line of Markdown that ends in a full stop.
 fn sentence(text: &str) -> String {
-    let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let line = text.split_whitespace().join(" ");
     let parts: Vec<String> = line
         .trim_end_matches('.')
         .split('`')
@@ -130,5 +131,5 @@ fn escaped(text: &str) -> String {
         let end = rest.find(|c: char| !c.is_ascii_alphanumeric() && c != '-' && c != '_').unwrap_or(rest.len());
         format!("{before}`{}`{}", &rest[..end], &rest[end..])
     };
-    text.split(' ').map(word).collect::<Vec<_>>().join(" ")
+    text.split(' ').map(word).join(" ")
 }

@@ -1,12 +1,12 @@
 //! Finds a running maestro of a cluster and queries its HTTP API. While etcd is down, cached addresses are used.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{anyhow, bail};
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use itertools::Itertools;
 use serde::de::DeserializeOwned;
 use tokio::time::{sleep, timeout};
 
@@ -196,7 +196,7 @@ impl Finder {
                     return Err(refusal.into());
                 }
                 reasons.extend(errors.iter().map(ToString::to_string));
-                bail!("{}", self.not_found_message(without_duplicates(reasons), etcd_error))
+                bail!("{}", self.not_found_message(reasons.into_iter().unique().collect(), etcd_error))
             }
         }
     }
@@ -213,7 +213,7 @@ impl Finder {
         if self.etcd_file.is_some() && matches!(self.route, Route::Search) {
             addresses.push(http::DEFAULT_ADDRESS.to_owned());
         }
-        (cluster.or_else(|| self.prefix.clone()), without_duplicates(addresses))
+        (cluster.or_else(|| self.prefix.clone()), addresses.into_iter().unique().collect())
     }
 
     /// Builds the error message for the case that no maestro has responded, with advice.
@@ -284,12 +284,6 @@ fn is_denied(error: &anyhow::Error) -> bool {
 async fn run_after_delay<T>(delay: Duration, work: impl Future<Output = T>) -> T {
     sleep(delay).await;
     work.await
-}
-
-fn without_duplicates(mut texts: Vec<String>) -> Vec<String> {
-    let mut seen = BTreeSet::new();
-    texts.retain(|text| seen.insert(text.clone()));
-    texts
 }
 
 /// Returns the address at which this host can reach a maestro instance, or a message that explains why it cannot.

@@ -18,29 +18,14 @@ use crate::util::printable::shell_quoted;
 pub(in crate::cli) struct RunningMaestro {
     pub(in crate::cli) address: String,
     identity: Identity,
-    /// Earlier releases have no `/identity` route, so only their cluster, their name and the path of their
-    /// configuration copy are known.
-    is_earlier_release: bool,
 }
 
 impl RunningMaestro {
     /// Queries the addresses that need no etcd for a maestro. The error is `None` if there is no such address.
     pub(in crate::cli) async fn find(finder: &Finder) -> Result<RunningMaestro, Option<QueryError>> {
-        let addresses = finder.direct_addresses();
-        match query_any(&addresses, "/identity", None).await.map_err(|mut errors| errors.pop()) {
-            Ok(Response { body, address, .. }) => {
-                Ok(RunningMaestro { address, identity: body, is_earlier_release: false })
-            }
-            Err(Some(QueryError::Refused(_))) => {
-                let response =
-                    query_any::<Status>(&addresses, "/status", None).await.map_err(|mut errors| errors.pop())?;
-                let Status { cluster, maestros, configuration, .. } = response.body;
-                let instance = maestros.first().map(|maestro| maestro.name.to_string()).unwrap_or_default();
-                let identity = Identity { cluster, instance, copy: configuration.copy, ..Identity::default() };
-                Ok(RunningMaestro { address: response.address, identity, is_earlier_release: true })
-            }
-            Err(error) => Err(error),
-        }
+        let response = query_any(&finder.direct_addresses(), "/identity", None).await;
+        let Response { body, address, .. } = response.map_err(|mut errors| errors.pop())?;
+        Ok(RunningMaestro { address, identity: body })
     }
 
     /// Returns the prefix of the cluster in etcd or the path of its YAML file, or `None` while the name is unknown.
@@ -49,7 +34,7 @@ impl RunningMaestro {
     }
 
     pub(in crate::cli) fn reads_file(&self) -> bool {
-        if self.is_earlier_release { self.identity.copy.is_some() } else { self.identity.etcd_members.is_empty() }
+        self.identity.etcd_members.is_empty()
     }
 
     /// Checks that this maestro runs the cluster `prefix` of this etcd.
@@ -78,7 +63,7 @@ impl RunningMaestro {
         }
         // The same etcd may have other addresses on the host of maestro.
         let instances = store.instances(prefix).await?;
-        if instances.iter().any(|instance| self.is_earlier_release || instance.process_id == self.identity.process_id) {
+        if instances.iter().any(|instance| instance.process_id == self.identity.process_id) {
             return Ok(true);
         }
         // After etcd has lost its data, maestro runs from its copy and is not registered until the cluster is loaded

@@ -5,6 +5,8 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::IpAddr;
 
+use itertools::Itertools;
+
 use super::daemon_options::expected;
 use super::endpoints::{EndpointEntry, EndpointReader, host_per_name};
 use super::environment::Environment;
@@ -317,5 +319,5 @@ fn read_parameters(node: &Node, report: &Report) -> Option<String> {
         }
         parameters.insert(entry.key.to_string(), value.to_owned());
     }
-    Some(parameters.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" "))
+    Some(parameters.iter().map(|(key, value)| format!("{key}={value}")).join(" "))
 }

@@ -45,6 +45,7 @@ use advertise::Advertisement;
 pub(crate) use cluster_file::{ClusterFile, ExtraWarning, Purpose};
 use daemons::Daemons;
 pub use encoding::decode;
+use itertools::Itertools;
 use plugins::PluginTable;
 pub use write::write;
 
@@ -168,5 +169,5 @@ pub(crate) fn parse_valid(yaml: &str) -> Cluster {
 
 /// Formats diagnostics for an operator, separated by newlines.
 pub fn report(diagnostics: &[Diagnostic]) -> String {
-    diagnostics.iter().map(Diagnostic::to_string).collect::<Vec<_>>().join("\n")
+    diagnostics.iter().map(Diagnostic::to_string).join("\n")
 }

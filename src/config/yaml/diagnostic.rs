@@ -51,8 +51,6 @@ pub struct Diagnostic {
     pub excerpt_column: usize,
     /// The suggested fix.
     pub help: Option<String>,
-    /// Whether this is an error that earlier releases accepted.
-    pub is_new_error: bool,
 }
 
 impl fmt::Display for Diagnostic {
@@ -177,24 +175,10 @@ impl Report {
         self.add(DiagnosticLevel::Error, position, message.into(), help.into());
     }
 
-    /// Reports a nonsensical value that earlier releases accepted. Such a value in etcd is accepted unchanged.
+    /// Reports a nonsensical value, unless it is stored: earlier releases have saved such values, which must still open.
     pub(crate) fn new_error(&self, position: Position, message: impl Into<String>, help: impl Into<String>) {
-        if self.is_from_etcd {
-            return;
-        }
-        let index = self.diagnostics.borrow().len();
-        self.error(position, message, help);
-        if let Some(error) = self.diagnostics.borrow_mut().get_mut(index) {
-            // Beyond the limit, other errors are no longer recorded.
-            error.is_new_error = self.errors.get() <= MAX_DIAGNOSTICS;
-        }
-    }
-
-    /// Turns the errors of [`Report::new_error`] into warnings.
-    pub(crate) fn tolerate_new_errors(&mut self) {
-        for error in self.diagnostics.get_mut().iter_mut().filter(|diagnostic| diagnostic.is_new_error) {
-            error.severity = DiagnosticLevel::Warning;
-            *self.errors.get_mut() -= 1;
+        if !self.is_from_etcd {
+            self.error(position, message, help);
         }
     }
 
@@ -319,7 +303,6 @@ impl Report {
             excerpt,
             excerpt_column,
             help: Some(help).filter(|help| !help.is_empty()),
-            is_new_error: false,
         });
     }
 

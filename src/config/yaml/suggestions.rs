@@ -1,5 +1,7 @@
 //! Matches a written word with the known words, and quotes names in messages.
 
+use itertools::Itertools;
+
 use super::diagnostic::nearest;
 
 /// Returns the element of `words` that equals `word`, ignoring case and surrounding whitespace.
@@ -14,7 +16,7 @@ pub(crate) fn abbreviated<S: AsRef<str>>(names: &[S]) -> String {
         [first, second, _, .., last] if names.len() > 4 => {
             format!("{}, {}, …, {} ({} in total)", quoted(first), quoted(second), quoted(last), names.len())
         }
-        _ => names.iter().map(quoted).collect::<Vec<_>>().join(", "),
+        _ => names.iter().map(quoted).join(", "),
     }
 }
 

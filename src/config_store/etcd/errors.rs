@@ -4,6 +4,7 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use etcd_client::Error;
+use itertools::Itertools;
 
 /// The underlying cause of a [`StoreError`](crate::config_store::StoreError).
 ///
@@ -46,7 +47,7 @@ fn summarize(failures: &[(String, Cause)]) -> String {
             return first;
         }
     }
-    failures.iter().map(|(endpoint, cause)| format!("{endpoint}: {cause}")).collect::<Vec<_>>().join("; ")
+    failures.iter().map(|(endpoint, cause)| format!("{endpoint}: {cause}")).join("; ")
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -63,7 +63,7 @@ impl AdvertiserHealth {
         let mut has_any = false;
         for (advertiser, wanted) in site.advertisers.get(daemon).into_iter().flatten() {
             let target = site.relations.aggregator_at(&wanted.target.host, wanted.target.port);
-            // With an omitted value, the advertiser may have any interval, such as the 5 s of maestro 0.7.0.
+            // With an omitted value, the advertiser may have any interval.
             let may_be_slow = wanted.reconnect.as_ref().is_none_or(|reconnect| if_slow(reconnect).is_some());
             if target == Some(aggregator) && may_be_slow {
                 self.awaiting_poll.insert(advertiser.clone(), now);

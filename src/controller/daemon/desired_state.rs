@@ -3,13 +3,12 @@
 use std::sync::Arc;
 
 use super::{ReconcileOutcome, Reconciler};
-use crate::config::model::{Daemon, UpdaterMode};
-use crate::controller::daemon::open_listeners::OpenListeners;
+use crate::config::model::UpdaterMode;
 use crate::controller::facts::update_schedule::UpdateSchedule;
 use crate::desired::startup::log_rotation_interval;
 use crate::desired::{
-    Advertising, Assignment, DaemonConfig, IndexedCluster, Inventory, ListenerAuth, Peering, PluginWanted, Roles,
-    Schedule, SetNaming, Withheld, has_per_log_levels, ports_sent_open, producers_to_delete, review,
+    Advertising, Assignment, DaemonConfig, IndexedCluster, Inventory, PluginWanted, Roles, Schedule, SetNaming,
+    Withheld, has_per_log_levels, producers_to_delete, review,
 };
 use crate::ldmsd::Numbering;
 use crate::report::catalog::events::daemons::Unsupported;
@@ -61,36 +60,6 @@ impl Reconciler {
     pub(super) fn review_record(&mut self, config: &DaemonConfig, outcome: &mut ReconcileOutcome, now: Now) {
         self.note_found_plugins(config, outcome, now.mono);
         review(config, &self.observed, &mut self.last_applied, self.numbering);
-    }
-
-    /// Decides the authentication of the producers and advertisers whose `auth` is omitted.
-    pub(super) fn match_listeners(
-        &mut self,
-        site: &IndexedCluster,
-        open_listeners: &mut OpenListeners,
-        config: &mut DaemonConfig,
-        outcome: &mut ReconcileOutcome,
-        now: Now,
-    ) {
-        let daemons = &site.cluster.daemons;
-        if !daemons.get(self.name()).is_some_and(Daemon::may_have_default_auth) {
-            // The default equals `none`, unless a file of an earlier release overrides `ldmsd -a` everywhere. The
-            // authentication that the daemon has been using works in both cases.
-            let usual = ListenerAuth::used_by(&self.observed, &self.last_applied);
-            let unchanged = |peering: &Peering<'_>| peering.found.map_or(usual, |(_, auth)| auth);
-            return config.match_listeners(site, &self.observed, &self.last_applied, unchanged);
-        }
-        config.match_listeners(site, &self.observed, &self.last_applied, |peering| {
-            if daemons.get(peering.daemon).is_some_and(|daemon| daemon.is_open_on(peering.port)) {
-                return ListenerAuth::Open;
-            }
-            let (auth, deadline) = open_listeners.review(peering, now.mono);
-            outcome.requeue_by(deadline);
-            auth
-        });
-        let ports = ports_sent_open(config, &self.last_applied);
-        outcome.source_changed |= self.view.source.ports_sent_open != ports;
-        self.view.source.ports_sent_open = ports;
     }
 
     /// Returns what the daemon should do in addition to what the configuration specifies.

@@ -4,6 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use itertools::Itertools;
+
 use super::Reconciler;
 use super::outcome::ReconcileOutcome;
 use crate::agent::Outcome;
@@ -157,5 +159,5 @@ fn describe(differences: &[Difference]) -> String {
         option @ ("host" | "port") => option.to_owned(),
         _ => difference.to_string(),
     };
-    differences.iter().map(text).collect::<Vec<_>>().join(", ")
+    differences.iter().map(text).join(", ")
 }

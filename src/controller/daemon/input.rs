@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use super::{BoostSources, ListContext, Rescheduled};
-use crate::controller::daemon::open_listeners::OpenListeners;
 use crate::controller::facts::update_schedule::UpdateSchedule;
 use crate::controller::sampling::PluginStats;
 use crate::desired::IndexedCluster;
@@ -31,7 +30,6 @@ pub(in crate::controller) struct ReconcileContext<'a> {
     pub(in crate::controller) lists: ListContext<'a>,
     /// The storage policies that crash the daemon, or are suspected of it.
     pub(in crate::controller) suspected_policies: &'a SuspectedPolicies,
-    pub(in crate::controller) open_listeners: &'a mut OpenListeners,
     /// Whether a planner needs the weights of the daemon's metric sets.
     pub(in crate::controller) is_weighed: bool,
     /// Whether the operator has paused the daemon, so that it gets no commands.

@@ -45,11 +45,7 @@ impl Reconciler {
                 set.has_earlier_options = self.outdated_plugins.contains(plugin);
             }
         }
-        let lacks_sets = |plugin: &&ObservedPlugin| {
-            (plugin.sets.is_empty() || has_sets_per_job(plugin)) && !plugin.library().stores()
-        };
-        let without_sets = self.observed.plugins.values().filter(lacks_sets).map(|plugin| plugin.name.clone());
-        Some(SamplerReport::new(self.name(), sets, without_sets.collect()).with_job_sets(job_sets, previous))
+        Some(SamplerReport::new(self.name(), sets).with_job_sets(job_sets, previous))
     }
 
     /// Returns the daemon's own metric sets, except those that come and go with jobs.

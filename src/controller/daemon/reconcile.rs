@@ -83,7 +83,7 @@ impl Reconciler {
         let (mut config, withheld) = self.desired_state(site, schedule, &assignment, suspected_policies, outcome, now);
         let mode = if is_paused { Mode::Paused } else { Mode::Acting };
         self.follow_lists(site, context.lists, &mut config, mode, outcome, now);
-        self.match_listeners(site, context.open_listeners, &mut config, outcome, now);
+        config.match_listeners(site, &self.observed, &self.last_applied);
         self.review_record(&config, outcome, now);
         self.sampling.set_plugins(samplers(&config, &self.observed, self.numbering), now.mono);
         let needs = if is_paused {

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use super::bindings::Mode;
 use super::{ListContext, ReconcileOutcome, Reconciler};
-use crate::controller::daemon::open_listeners::OpenListeners;
 use crate::controller::facts::finding::Finding;
 use crate::controller::facts::update_schedule::UpdateSchedule;
 use crate::desired::{DaemonConfig, IndexedCluster, LastApplied};
@@ -30,7 +29,6 @@ impl Reconciler {
         site: &IndexedCluster,
         schedule: &UpdateSchedule,
         lists: ListContext<'_>,
-        open_listeners: &mut OpenListeners,
         incompatible_aggregators: NameSet,
         now: Now,
     ) -> (Option<Intent<'_>>, Vec<Finding>) {
@@ -42,7 +40,7 @@ impl Reconciler {
         let (mut config, withheld) =
             self.desired_state(site, schedule, &assignment, &SuspectedPolicies::new(), outcome, now);
         self.follow_lists(site, lists, &mut config, Mode::Preview, outcome, now);
-        self.match_listeners(site, open_listeners, &mut config, outcome, now);
+        config.match_listeners(site, &self.observed, &self.last_applied);
         self.review_record(&config, outcome, now);
         let findings = self.findings(site, &config, withheld, incompatible_aggregators);
         let intent = Intent {

@@ -74,8 +74,7 @@ fn order_in_flight_blocks_further_orders_until_it_is_done() {
 #[test]
 fn paused_daemon_gets_no_changes_and_is_not_in_sync() {
     let mut state = with_missing_producer();
-    let open_listeners = &mut Default::default();
-    let usual = reconcile_context(&state.site, &state.schedule, &state.plugin_stats, open_listeners, at(2));
+    let usual = reconcile_context(&state.site, &state.schedule, &state.plugin_stats, at(2));
     let context = ReconcileContext { is_paused: true, ..usual };
     let outcome = reconcile_with(state.daemons.get_mut(&name(AGGREGATOR)).unwrap(), context);
     assert!(verbs(&outcome).is_empty());

@@ -23,7 +23,7 @@ use crate::report::catalog::storage::RowsUnidentified;
 use crate::util::regex::matches_any;
 use crate::util::{Name, NameSet};
 
-/// No report with fewer metric sets is too large to publish. Release 0.5.0 does not mark a report that it has shortened.
+/// No report with fewer metric sets is too large to publish.
 const MIN_SETS_OF_LARGE_REPORT: usize = 1_000;
 
 /// What the configuration alone shows about each group.

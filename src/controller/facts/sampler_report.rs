@@ -3,7 +3,7 @@
 //! The checks read only this report, so they work alike whichever maestro instance manages the daemon. A report holds
 //! nothing that changes with each sample or job, because each change is written to etcd.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,8 +25,6 @@ pub(crate) struct Profile {
     /// The sets that come and go with jobs, by schema. An entry outlasts its jobs.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(in crate::controller) job_sets: BTreeMap<String, SetReport>,
-    /// The sampler plugins that have no entry in `sets`. Only earlier releases read this.
-    pub(in crate::controller) plugins_without_sets: BTreeSet<Name>,
 }
 
 impl Profile {
@@ -73,16 +71,12 @@ pub(in crate::controller) struct SamplerReport {
 
 impl SamplerReport {
     /// Creates the report of a daemon that is up. `sets` has the full names.
-    pub(in crate::controller) fn new(
-        daemon: &Name,
-        sets: BTreeMap<&str, SetReport>,
-        plugins_without_sets: BTreeSet<Name>,
-    ) -> SamplerReport {
+    pub(in crate::controller) fn new(daemon: &Name, sets: BTreeMap<&str, SetReport>) -> SamplerReport {
         let first = sets.keys().next().map_or(daemon.as_str(), |set| set.split_once('/').map_or("", |(stem, _)| stem));
         let stem = if sets.keys().all(|set| set.starts_with(first)) { first } else { "" };
         let stem = if stem == daemon.as_str() { daemon.clone() } else { Name::from(stem) };
         let sets = sets.into_iter().map(|(name, set)| (name[stem.len()..].to_owned(), set)).collect();
-        SamplerReport { stem, profile: Arc::new(Profile { sets, plugins_without_sets, ..Profile::default() }) }
+        SamplerReport { stem, profile: Arc::new(Profile { sets, ..Profile::default() }) }
     }
 
     /// Adds the sets of the current jobs, and keeps the entries for earlier jobs of the same process.

@@ -121,9 +121,6 @@ pub struct SourceView {
     /// Whether this listening aggregator runs LDMS 4.4; `None` while that is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub listens_as_v44: Option<bool>,
-    /// The ports that should have the daemon's default authentication, but were sent to its process with `auth=none`.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub ports_sent_open: BTreeSet<u16>,
 }
 
 /// The state that a listening aggregator publishes for the daemons that advertise themselves to it. [`SourceView`]

@@ -63,7 +63,7 @@ impl ReplacedAggregators {
 mod tests {
     use super::*;
     use crate::controller::fakes::{bring_down, collecting, name, plan};
-    use crate::report::compatibility::DownReason;
+    use crate::report::DownReason;
 
     fn replaced_after(reason: DownReason) -> Vec<Name> {
         let mut state = collecting();

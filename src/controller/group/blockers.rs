@@ -49,8 +49,9 @@ pub(super) fn of(state: &GroupState, context: PlanContext<'_>) -> NameSet {
         views.is_starting(collector, producer)
             || views.running(collector, producer).is_some_and(|view| view.state() == CollectionState::Connecting)
     };
-    for (home, _) in
-        waiting_homes.into_iter().filter(|(home, up_since)| now >= *up_since + timeout && !state.detours.bypasses(home))
+    for (home, _) in waiting_homes
+        .into_iter()
+        .filter(|(home, up_since)| now >= *up_since + timeout && !state.failed.detours.bypasses(home))
     {
         blockers.extend(collectors(context.site, home).filter(is_unconnected).map(|(collector, _)| collector));
     }

@@ -91,7 +91,7 @@ impl DrainEvents {
     ) -> Option<ClusterEvent> {
         let reported = self.reported.remove(aggregator)?;
         state.returned.insert(aggregator.clone());
-        state.allow_trial(aggregator, context.now.mono);
+        state.failed.allow_trial(aggregator, context.now.mono);
         let refill = if context.drains.is_paused(aggregator) {
             Refill::Paused
         } else if context.lacks_policies(aggregator) {

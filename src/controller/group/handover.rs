@@ -18,6 +18,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::balancer::load_of;
+use super::failed_moves::{Obstacle, Purpose};
 use super::holds::Wait;
 use super::standbys;
 use super::state::{Cause, GroupState, Handover, HandoverKey, Moves, is_split};
@@ -99,14 +100,17 @@ pub(super) fn change_owners(
         if from == to {
             continue;
         }
+        let is_optional = state.homes.get(&producer) != Some(&to) && !context.drains.is_drained(&from);
+        let obstacle = state.failed.obstacle(&producer, &to, Purpose::Handover { is_optional, now });
+        let pinned_until = if let Some(Obstacle::Pinned { until }) = obstacle { Some(until) } else { None };
         if !context.views.is_up(&from) {
             state.reassign(&producer, &to, now);
             failovers.add(&from, &to, &producer);
-        } else if let Some(until) = avoided_until(state, context, &producer, &from, &to) {
+        } else if let Some(Obstacle::Avoided { until }) = obstacle {
             state.holds.record(&from, Wait::until(Hold::Avoided, until), context, outcome);
-        } else if let Some(wait) = wait_to_begin(state, context, &producer, &from, is_scout(&producer)) {
+        } else if let Some(wait) = wait_to_begin(state, context, &producer, &from, pinned_until, is_scout(&producer)) {
             state.holds.record(&from, wait, context, outcome);
-            if !state.is_pinned(&producer, now) && !context.drains.is_paused(&from) {
+            if pinned_until.is_none() && !context.drains.is_paused(&from) {
                 queued.add(&from, &to, &producer);
             }
         } else {
@@ -152,25 +156,13 @@ pub(super) fn needs_boost(context: PlanContext<'_>) -> bool {
         || ((pushes || !context.group.subscriptions.is_empty()) && context.views.is_boost_safe(context.group))
 }
 
-/// Returns until when a move is not worth trying, because `to` has recently failed to collect a producer. A drain, and
-/// a return to the producer's preferred aggregator, are always tried.
-fn avoided_until(
-    state: &GroupState,
-    context: PlanContext<'_>,
-    producer: &Name,
-    from: &Name,
-    to: &Name,
-) -> Option<MonoTime> {
-    let until = *state.avoided.get(to)?;
-    (state.homes.get(producer) != Some(to) && !context.drains.is_drained(from)).then_some(until)
-}
-
 /// Returns why a producer must stay on `from` for now; `None` if its move may begin.
 fn wait_to_begin(
     state: &GroupState,
     context: PlanContext<'_>,
     producer: &Name,
     from: &Name,
+    pinned_until: Option<MonoTime>,
     is_scout: bool,
 ) -> Option<Wait> {
     let now = context.now;
@@ -185,11 +177,8 @@ fn wait_to_begin(
         return Some(Wait::open_ended(Hold::EarlierHandover));
     }
     // A scout has only just been started, too, but is not expected to connect.
-    if let Some(until) = held_until(state, context, producer, from).filter(|_| !is_scout) {
-        return Some(Wait::until(
-            if state.is_pinned(producer, now.mono) { Hold::Pinned } else { Hold::JustStarted },
-            until,
-        ));
+    if let Some(until) = held_until(state, context, producer, from).max(pinned_until).filter(|_| !is_scout) {
+        return Some(Wait::until(if pinned_until.is_some() { Hold::Pinned } else { Hold::JustStarted }, until));
     }
     if let Some(until) = context.handovers_blocked_until {
         return Some(Wait::until(Hold::NeighborMoves, until));
@@ -220,11 +209,10 @@ fn must_finish_handover(state: &GroupState, context: PlanContext<'_>, producer: 
         && context.group.aggregators.iter().any(is_pending)
 }
 
-/// Returns until when a producer stays on `from`, because it is pinned after a failed handover or has only just been
-/// started or connected there. Moving a producer that has just been taken over would lose as many samples again.
+/// Returns until when a producer stays on `from`, because it has only just been started or connected there.
+/// Moving a producer that has just been taken over would lose as many samples again.
 /// The sets of a new, returned or reloaded sampler must first be looked up downstream, on one owner only.
 fn held_until(state: &GroupState, context: PlanContext<'_>, producer: &Name, from: &Name) -> Option<MonoTime> {
-    let pinned_until = state.pinned.get(producer).map(|pin| pin.until);
     let unready = context.views.running(from, producer).filter(|view| view.ready == 0);
     let connected_at = |view: &ProducerView| view.connection_since.filter(|_| view.is_connected).unwrap_or_default();
     let ready_deadline = unready.map(|view| view.readiness_since.max(connected_at(view)) + READY_TIMEOUT);
@@ -233,7 +221,7 @@ fn held_until(state: &GroupState, context: PlanContext<'_>, producer: &Name, fro
     let new_until = state.newly_placed.get(producer).copied().filter(|_| context.can_connect(from, producer));
     let lookup_deadline =
         returned_at.map(|returned_at| returned_at + READY_TIMEOUT).max(new_until).max(state.reloading_until);
-    pinned_until.max(ready_deadline).max(lookup_deadline).filter(|until| context.now.mono < *until)
+    ready_deadline.max(lookup_deadline).filter(|until| context.now.mono < *until)
 }
 
 /// Ends the handovers from aggregators that are down. Those whose new owner was not ready yet become failovers.

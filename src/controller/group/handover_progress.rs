@@ -8,11 +8,12 @@ use std::time::Duration;
 
 use self::pending::PendingHandover;
 use super::blocked_paths::paths;
+use super::failed_moves::RETRY_PAUSE;
 use super::handover::needs_boost;
 use super::holds::Wait;
 use super::lookup_races::{MAX_OBSERVATION_DELAY, links_from};
 use super::overdue_stops;
-use super::state::{Cause, GroupState, Handover, HandoverKey, Moves, Phase, Pin};
+use super::state::{Cause, GroupState, Handover, HandoverKey, Moves, Phase};
 use crate::config::model::Coverage;
 use crate::controller::cluster::downstream;
 use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, TICK_MARGIN, move_timeout, until_deletion_is_safe};
@@ -33,8 +34,6 @@ const DISCONNECTION_TIME: Duration = Duration::from_secs(3);
 /// A new owner that is not ready after this time is considered unable to collect the producer. Long
 /// intervals extend it.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a producer stays where it is after a failed handover.
-const PIN_DURATION: Duration = Duration::from_secs(300);
 
 /// The next step of a handover.
 enum Step {
@@ -190,17 +189,16 @@ pub(super) fn obstacle_to_stop(
     }
 }
 
-/// Gives a producer back to its previous owner, and keeps it there for [`PIN_DURATION`].
+/// Gives a producer back to its previous owner, and keeps it there for [`RETRY_PAUSE`].
 fn abandon(state: &mut GroupState, context: PlanContext<'_>, key: &HandoverKey, outcome: &mut PlanOutcome) {
     let HandoverKey { producer, from } = key;
-    let pinned_until = context.now.mono + PIN_DURATION;
-    outcome.requeue_by(pinned_until);
+    outcome.requeue_by(context.now.mono + RETRY_PAUSE);
     if let Some(to) = state.give_back(key) {
         // A blocked path has a condition and trials of its own.
-        if state.detours.on_failed_handover(context, &to, producer) {
+        if state.failed.detours.on_failed_handover(context, &to, producer) {
             return;
         }
-        state.pinned.insert(producer.clone(), Pin { until: pinned_until, target: to.clone() });
+        state.failed.pin(producer, &to, context.now.mono);
         let event = HandoverFailed {
             group: context.name.clone(),
             producer: producer.clone(),
@@ -208,7 +206,7 @@ fn abandon(state: &mut GroupState, context: PlanContext<'_>, key: &HandoverKey, 
             is_paused: context.drains.is_paused(&to),
             to,
             timeout: handover_timeout(context),
-            retry_after: PIN_DURATION,
+            retry_after: RETRY_PAUSE,
         };
         outcome.events.push(event.into());
     }

@@ -14,7 +14,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::blocked_paths::detours::Detours;
+use super::failed_moves::FailedMoves;
 use super::holds::Holds;
 use crate::config::model::{AggregatorGroup, Producer, share_name};
 use crate::report::Moving;
@@ -33,11 +33,7 @@ pub(super) struct GroupState {
     pub(super) overlaps: BTreeMap<Name, Overlap>,
     /// The aggregator on which each producer stands by.
     pub(super) standbys: BTreeMap<Name, Name>,
-    /// The producers whose handover has failed.
-    pub(super) pinned: BTreeMap<Name, Pin>,
-    /// The aggregators that have failed to collect a producer after a failover, and until when balancing avoids them.
-    pub(super) avoided: BTreeMap<Name, MonoTime>,
-    pub(super) detours: Detours,
+    pub(super) failed: FailedMoves,
     /// The aggregators to which the next level must reconnect after the current handovers.
     pub(super) to_renew: BTreeSet<Name>,
     /// Until when samplers may be creating their metric sets again, for a new `config` of a plugin.
@@ -53,14 +49,6 @@ pub(super) struct GroupState {
     /// Whether the group has finished starting: every producer has delivered a sample since the group was placed. One
     /// producer is enough if the group was already collecting.
     pub(super) has_delivered: bool,
-}
-
-/// Keeps a producer where it is.
-#[derive(Debug)]
-pub(super) struct Pin {
-    pub(super) until: MonoTime,
-    /// The aggregator that has failed to take the producer over.
-    pub(super) target: Name,
 }
 
 /// A storing aggregator runs producers of other owners. Unlike a handover, this outlasts a failover.
@@ -210,7 +198,7 @@ impl GroupState {
 
     /// Forgets the producers that have been removed or split, and the aggregators that have left the group.
     pub(super) fn retain_configured(&mut self, group: &AggregatorGroup) {
-        let GroupState { owners, homes, handovers, overlaps, standbys, pinned, returned, .. } = self;
+        let GroupState { owners, homes, handovers, overlaps, standbys, failed, returned, .. } = self;
         let is_member = |aggregator: &Name| group.aggregators.binary_search(aggregator).is_ok();
         let exists = |producer: &Name| group.producers.contains_key(producer);
         returned.retain(is_member);
@@ -220,7 +208,7 @@ impl GroupState {
                 .retain(|producer, aggregator| exists(producer) && !is_split(group, producer) && is_member(aggregator));
         }
         handovers.retain(|key, _| exists(&key.producer) && is_member(&key.from));
-        pinned.retain(|producer, _| exists(producer));
+        failed.retain_producers(exists);
     }
 }
 
@@ -241,23 +229,8 @@ impl GroupState {
         }
     }
 
-    pub(super) fn is_pinned(&self, producer: &Name, now: MonoTime) -> bool {
-        self.pinned.get(producer).is_some_and(|pin| now < pin.until)
-    }
-
-    /// Releases the producers that are pinned to a failed aggregator, so that the pin does not follow them to the next.
-    /// The aggregator is also no longer avoided, because a restart may repair it.
-    pub(super) fn unpin_from(&mut self, aggregator: &Name, now: MonoTime) {
-        self.pinned.retain(|producer, _| self.owners.get(producer) != Some(aggregator));
-        self.avoided.remove(aggregator);
-        self.detours.allow_trial(aggregator, now);
-    }
-
-    /// Ends the waits that follow failed moves to an aggregator, because an operator may have repaired it.
-    pub(super) fn allow_trial(&mut self, aggregator: &Name, now: MonoTime) {
-        self.pinned.retain(|_, pin| pin.target != *aggregator);
-        self.avoided.remove(aggregator);
-        self.detours.allow_trial(aggregator, now);
+    pub(super) fn on_member_failed(&mut self, aggregator: &Name, now: MonoTime) {
+        self.failed.on_member_failed(aggregator, |producer| self.owners.get(producer) == Some(aggregator), now);
     }
 
     /// Returns the producers that an aggregator should collect.

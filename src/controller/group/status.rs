@@ -30,7 +30,6 @@ impl GroupPlanner {
         context: PlanContext<'_>,
         planners: &BTreeMap<Name, GroupPlanner>,
     ) -> Group {
-        let pinned = self.state.pinned.keys().filter(|producer| self.state.is_pinned(producer, context.now.mono));
         let mut summary = uncollected::summarize(context, &Diagnosis::new(self, context, planners));
         self.explain_pause(context, &mut summary.uncollected);
         self.explain_wait(context, &mut summary.uncollected);
@@ -52,7 +51,7 @@ impl GroupPlanner {
             aggregators: aggregators.map(|name| self.aggregator_status(context, name)).collect(),
             uncollected: summary.uncollected,
             moving: self.moves_in_progress(context),
-            pinned: pinned.chain(self.state.detours.pausing(context)).cloned().collect(),
+            pinned: self.state.failed.waiting(context),
             unreached: self.blockages.unreached(context.now.mono).cloned().collect(),
             under_test: self.blockages.under_test().cloned().collect(),
             disconnected: names(|each| each.is_disconnected),
@@ -84,8 +83,7 @@ impl GroupPlanner {
         for entry in
             uncollected.iter_mut().filter(|entry| entry.why == UncollectedReason::NotPlanned && !paused.is_empty())
         {
-            entry.cause = obstacle.explain();
-            entry.cause_key = obstacle.key();
+            entry.set_cause(&obstacle);
             entry.since_ms = entry.since_ms.max(last_failure_ms);
         }
     }
@@ -98,10 +96,9 @@ impl GroupPlanner {
         if !is_late || !context.group.aggregators.iter().any(is_unknown) {
             return;
         }
-        let obstacle = CollectionObstacle::NotAssigned;
         for entry in uncollected.iter_mut().filter(|entry| entry.why == UncollectedReason::NotPlanned) {
-            (entry.why, entry.cause, entry.cause_key) =
-                (UncollectedReason::Unknown, obstacle.explain(), obstacle.key());
+            entry.why = UncollectedReason::Unknown;
+            entry.set_cause(&CollectionObstacle::NotAssigned);
         }
     }
 

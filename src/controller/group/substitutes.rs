@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::failed_moves::Purpose;
 use super::state::GroupState;
 use crate::controller::group::plan::PlanContext;
 use crate::placement::Candidate;
@@ -29,7 +30,7 @@ impl Substitutes {
         context: PlanContext<'_>,
     ) -> Option<&'c Name> {
         let loads = &self.0;
-        let has_failed = |name: &Name| state.avoided.contains_key(name) || state.detours.bypasses(name);
+        let has_failed = |name: &Name| state.failed.obstacle(producer, name, Purpose::Ranking).is_some();
         let has_memory =
             |each: &&Candidate| each.most_producers.is_none_or(|most| loads.get(&each.name) < Some(&(most as usize)));
         let chosen = candidates

@@ -201,7 +201,7 @@ mod tests {
     use crate::controller::fakes::{at, name};
 
     fn report() -> SamplerReport {
-        SamplerReport::new(&name("s-1"), BTreeMap::new(), BTreeSet::new())
+        SamplerReport::new(&name("s-1"), BTreeMap::new())
     }
 
     fn published_table() -> ReportTable {

@@ -36,8 +36,6 @@ pub(in crate::controller) enum Location {
 #[derive(Debug, Default)]
 pub(in crate::controller) struct Conditions {
     findings: BTreeMap<Location, Vec<Entry>>,
-    /// The [`Condition::key`] of each reported condition. A key stays the same while the affected locations change.
-    keys: BTreeMap<ConditionId, String>,
     /// The totals of the reported findings of this maestro instance.
     own: Findings,
     /// Whether `own` has changed since it was last published.
@@ -211,7 +209,6 @@ impl Conditions {
             }
         }
         self.deadline = None;
-        let mut previous_keys = std::mem::take(&mut self.keys);
         let mut conditions = Vec::new();
         for (id, entries) in by_id {
             let since = entries.iter().map(|(_, entry)| entry.since).min().unwrap_or(now.mono);
@@ -224,9 +221,7 @@ impl Conditions {
             let totals = totals_of(&entries);
             let condition = first.finding.condition(with_remote(&self.remote, id, &totals));
             self.own.push((id.clone(), totals));
-            let key = previous_keys.remove(id).unwrap_or_else(|| condition.key.clone());
-            self.keys.insert(id.clone(), key.clone());
-            conditions.push(Condition { key, since_ms: Some(now.wall_at(since).as_millis()), ..condition });
+            conditions.push(Condition { since_ms: Some(now.wall_at(since).as_millis()), ..condition });
         }
         conditions
     }

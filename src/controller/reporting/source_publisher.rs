@@ -55,8 +55,7 @@ impl SourcePublisher {
         let may_need_reconnect = !state.is_aggregator(daemon) && (is_awaited || self.published.contains_key(daemon));
         // A listening aggregator publishes its disconnected advertisers, even if there are none.
         let is_listening = state.site.group_of(daemon).is_some_and(|group| !group.listeners.is_empty());
-        let changes_producers = source.moved_at.is_some() || !source.ports_sent_open.is_empty();
-        if !(has_subscribers || is_weighed || may_need_reconnect || is_listening || changes_producers) {
+        if !(has_subscribers || is_weighed || may_need_reconnect || is_listening || source.moved_at.is_some()) {
             return None;
         }
         Some(SourceView {
@@ -69,7 +68,6 @@ impl SourcePublisher {
             disconnected_advertisers: source.disconnected_advertisers.clone(),
             group_endpoints: source.group_endpoints.clone(),
             listens_as_v44: source.listens_as_v44,
-            ports_sent_open: source.ports_sent_open.clone(),
         })
     }
 }

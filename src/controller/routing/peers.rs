@@ -54,7 +54,6 @@ impl Controller {
             self.on_source_returned(daemon, now);
             self.probe_for_dead_connections(daemon, now);
         }
-        self.review_listeners(daemon, now);
         self.plan_dependent_groups(daemon, now);
     }
 

@@ -56,7 +56,6 @@ impl Controller {
             plugin_stats: &self.state.plugin_stats,
             decompositions: &self.state.decompositions,
             suspected_policies: &suspected_policies,
-            open_listeners: &mut self.open_listeners,
             is_weighed,
             is_paused: self.state.drains.is_paused(daemon),
             disconnected_aggregators,
@@ -99,7 +98,6 @@ impl Controller {
         self.apply_reconciliation(daemon, outcome, now);
         self.apply_boosts(boosts, now);
         self.update_report(daemon, false, now);
-        self.queue_peers_of_open_listeners(now);
     }
 
     /// Lets the storing aggregators compare their policies with the lists of metrics.

@@ -1,6 +1,8 @@
 //! Translates the commands of a configuration file for LDMS 4.4, which exits if its file has a command, an attribute or
 //! an option that it does not know.
 
+use itertools::Itertools;
+
 use crate::ldmsd::{Attribute, Command, Numbering, Verb};
 
 /// The commands of 4.5 that take one parameter, with the 4.4 option that has the same effect.
@@ -23,11 +25,11 @@ pub(super) fn translate(command: &Command) -> Option<Command> {
     }
     match command.verb {
         Verb::DefaultAuth => {
-            let words = parameters.map(|(key, value)| match key {
+            let mut words = parameters.map(|(key, value)| match key {
                 "plugin" => format!("--default_auth {value}"),
                 _ => format!("--default_auth_args {key}={value}"),
             });
-            Some(option(words.collect::<Vec<_>>().join(" ")))
+            Some(option(words.join(" ")))
         }
         Verb::LogLevel => log_level(&Command::from_words(command.to_string().split_whitespace()).ok()?),
         Verb::Option if text.starts_with("--default_quota") => None,

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::time::Duration;
 
+use itertools::Itertools;
+
 use super::plugins::Configs;
 use super::{
     Change, ChangeKind, Comparison, Consequence, Loss, Object, OptionChange, OptionValues, Options, differing, losses,
@@ -377,7 +379,7 @@ pub(super) fn describe_options(options: &[OptionChange]) -> String {
         Some(OptionValues { old, new }) => format!("{name} {} -> {}", shown(old), shown(new)),
         None => name.clone(),
     };
-    options.iter().map(describe).collect::<Vec<_>>().join(", ")
+    options.iter().map(describe).join(", ")
 }
 
 /// Returns the desired state of a daemon, apart from its producers.

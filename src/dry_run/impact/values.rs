@@ -1,6 +1,8 @@
 //! Adds the old and new values to the changes of variables and addresses. They differ between the daemons, so they can be
 //! named only after the changes have been merged.
 
+use itertools::Itertools;
+
 use super::{Change, ChangeKind, Comparison, Consequence, Object, ObjectKind, OptionChange, OptionValues};
 use crate::config::model::{Cluster, Daemon};
 use crate::util::secrets::{hide, is_secret};
@@ -48,7 +50,7 @@ impl Comparison<'_> {
             let examples = all.iter().take(MAX_EXAMPLES);
             let examples = examples.map(|(daemon, old, new)| format!("{daemon}: {} -> {}", excerpt(old), excerpt(new)));
             let more = (all.len() > MAX_EXAMPLES).then(|| format!("and {} more", all.len() - MAX_EXAMPLES));
-            examples.chain(more).collect::<Vec<_>>().join(", ")
+            examples.chain(more).join(", ")
         };
         let values = is_uniform.then(|| OptionValues { old: Some(old.clone()), new: Some(new.clone()) });
         change.options.push(OptionChange { name: option.to_owned(), values });

@@ -106,8 +106,7 @@ impl Default for Metrics {
         for reason in MOVE_REASON_LABELS {
             metrics.record_moves(reason, 0);
         }
-        // Release 0.5.0 also has a series for one query.
-        for verb in Verb::ALL.iter().filter(|verb| !verb.is_query() || **verb == Verb::UpdateTimeStats) {
+        for verb in Verb::ALL.iter().filter(|verb| !verb.is_query()) {
             metrics.record_refusals(verb.word(), 0);
         }
         metrics

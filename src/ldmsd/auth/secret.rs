@@ -6,6 +6,8 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use itertools::Itertools;
+
 use crate::util::input::{self, SizeLimit};
 use crate::util::printable::shell_quoted;
 
@@ -129,7 +131,7 @@ impl Secret {
 }
 
 fn list(paths: &[PathBuf]) -> String {
-    paths.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(", ")
+    paths.iter().map(|path| path.display().to_string()).join(", ")
 }
 
 #[cfg(test)]

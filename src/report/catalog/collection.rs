@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use strum::IntoStaticStr;
+
 use super::daemons::resume_command;
 use super::declare::conditions;
 use super::instances::missing_leader;
@@ -12,7 +14,8 @@ use crate::util::words::{are, pluralize};
 use crate::util::{Name, NameSet};
 
 /// Why producers are not being collected.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum CollectionObstacle {
     /// maestro has just started, and is querying the aggregators.
     Discovering,
@@ -87,11 +90,8 @@ pub enum CollectionObstacle {
     ProducerUndeletable,
     /// maestro's observations are too old to show the cause.
     MaestroOverloaded,
-    /// An obstacle that was read from the JSON of a status, which has only its text and key.
-    Published {
-        text: String,
-        key: String,
-    },
+    /// The explanation of an obstacle that was read from a status.
+    Published(String),
 }
 
 impl CollectionObstacle {
@@ -102,6 +102,11 @@ impl CollectionObstacle {
         CollectionObstacle::Stale,
         CollectionObstacle::DaemonPaused,
     ];
+
+    /// Returns the `cause_key` of the status.
+    pub fn name(&self) -> &'static str {
+        self.into()
+    }
 
     /// Returns the cause and the action, as sentences.
     pub(crate) fn explain(&self) -> String {
@@ -133,7 +138,6 @@ impl CollectionObstacle {
                  of the group will take over."
             }
             CollectionObstacle::DaemonDown { reason } => {
-                let reason = reason.explain();
                 return format!("The daemon behind each producer is down ({reason}). Restart its ldmsd.");
             }
             CollectionObstacle::AwaitsBridge => {
@@ -241,7 +245,7 @@ impl CollectionObstacle {
             CollectionObstacle::MaestroOverloaded => {
                 "maestro is overloaded, so it cannot determine the cause yet. See MAESTRO_OVERLOADED."
             }
-            CollectionObstacle::Published { text, .. } => text,
+            CollectionObstacle::Published(text) => text,
         };
         text.to_owned()
     }

@@ -143,11 +143,11 @@ conditions! {
             _ => Impact::Risk,
         };
         let down = count_daemons(aggregators);
-        let is_auth_mismatch = reasons.iter().any(StatusReason::is_auth_mismatch);
+        let is_auth_mismatch = reasons.iter().any(|reason| reason.has_other_auth);
         let may_store_twice = *stores
             && !matches!(failover, Failover::Impossible { .. } | Failover::Withheld)
-            && reasons.iter().any(StatusReason::may_be_running);
-        let mut reasons: Vec<String> = reasons.iter().map(StatusReason::explain).collect();
+            && reasons.iter().any(|reason| reason.may_be_running);
+        let mut reasons: Vec<String> = reasons.iter().map(StatusReason::to_string).collect();
         reasons.dedup();
         let action = if is_auth_mismatch {
             AUTH_ADVICE
@@ -257,9 +257,9 @@ conditions! {
             "Check the node and its ldmsd. Collection resumes automatically when it is back.",
             "Check the nodes and their ldmsds. Collection resumes automatically when they are back.",
         );
-        let advice = if reason.is_auth_mismatch() { AUTH_ADVICE } else { advice };
+        let advice = if reason.has_other_auth { AUTH_ADVICE } else { advice };
         Condition::per_daemon(impact, MessageTemplate::new("sampler", "{are} down", "{are} up again"), samplers, *now_ms)
-            .advice(format!("{}. {advice}", capitalize(&reason.explain())))
+            .advice(format!("{}. {advice}", capitalize(&reason.phrase)))
     }
 
     /// A fault on maestro's own host has kept it from connecting to daemons since it started.

@@ -1,8 +1,8 @@
 //! The macros that declare catalog entries. See [`super`] for their syntax.
 
-/// Declares a struct for each entry, its conversion to `$report`, which ends with `$finish`, and the list `CODES`.
+/// Declares a struct for each entry, its conversion to `$report`, and the list `CODES`.
 macro_rules! entries {
-    ($report:ty, $finish:path; $(
+    ($report:ty; $(
         $(#[$doc:meta])*
         $code:ident = $name:ident { $($(#[$field_doc:meta])* $field:ident: $type:ty),* $(,)? } => $body:block
     )*) => {
@@ -19,7 +19,7 @@ macro_rules! entries {
                 fn from(entry: $name) -> $report {
                     let $name { $($field),* } = &entry;
                     let report: $report = $body;
-                    $finish(report.declared($name::CODE, $crate::report::details::Details::new(entry)))
+                    report.declared($name::CODE, $crate::report::details::Details::new(entry))
                 }
             }
         )*
@@ -30,15 +30,13 @@ macro_rules! entries {
 
 macro_rules! conditions {
     ($($entries:tt)*) => {
-        $crate::report::catalog::declare::entries! {
-            $crate::report::Condition, $crate::report::compatibility::with_key; $($entries)*
-        }
+        $crate::report::catalog::declare::entries! { $crate::report::Condition; $($entries)* }
     };
 }
 
 macro_rules! events {
     ($($entries:tt)*) => {
-        $crate::report::catalog::declare::entries! { $crate::report::ClusterEvent, std::convert::identity; $($entries)* }
+        $crate::report::catalog::declare::entries! { $crate::report::ClusterEvent; $($entries)* }
     };
 }
 

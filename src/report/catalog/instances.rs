@@ -1,10 +1,11 @@
 //! Conditions about the maestro instances and their leader.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+
+use itertools::Itertools;
 
 use super::declare::conditions;
-use crate::report::{Condition, ConditionId, Impact, Severity};
+use crate::report::{Condition, ConditionId, Impact};
 use crate::util::words::{are, capitalize, pluralize};
 use crate::util::{Name, NameSet};
 
@@ -108,7 +109,7 @@ conditions! {
 
     /// Two maestro instances have different lists of `maestro_members`.
     INSTANCE_MISMATCH = MembersDiffer { members: BTreeMap<Name, Vec<Name>> } => {
-        let joined = |names: &[Name]| names.iter().map(Name::as_str).collect::<Vec<_>>().join(" ");
+        let joined = |names: &[Name]| names.iter().join(" ");
         let lists = members.iter().map(|(instance, names)| (instance.clone(), joined(names))).collect();
         mismatch_condition("`maestro_members`", &lists).advice(
             "Some daemons may be managed by two instances or by none. Use the same list in every etcd.yaml, and \
@@ -125,20 +126,5 @@ conditions! {
                 capitalize(reason)
             ))
             .resolution(format!("maestro has registered in etcd as the manager of {cluster}"))
-    }
-
-    /// A maestro instance of a release without codes has reported a condition.
-    UNCLASSIFIED = Unclassified { reported: Box<Condition> } => {
-        let Condition { severity, lost, is_misdated, key, advice, .. } = &**reported;
-        let period = if advice.is_empty() || advice.ends_with(['.', '?']) { "" } else { "." };
-        let impact = match severity {
-            Severity::Critical => Impact::Loss,
-            _ if lost.is_some() || *is_misdated => Impact::Risk,
-            _ => Impact::Advisory,
-        };
-        Condition::clone(reported)
-            .rated(impact, Duration::ZERO)
-            .advice(format!("{}{period}", capitalize(advice)))
-            .object(key)
     }
 }

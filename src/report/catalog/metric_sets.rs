@@ -225,8 +225,8 @@ conditions! {
                  List the samplers and their plugins in the YAML file."
             }
             BlindSpot::UnsharedSets => {
-                "Another maestro instance manages these samplers, and cannot pass on that many metric sets. Upgrade it \
-                 if it runs 0.5.0 or earlier. Until then, check the stored data."
+                "Another maestro instance manages these samplers, and cannot pass on that many metric sets. Check the \
+                 stored data."
             }
         };
         with_sole_group(condition, groups)

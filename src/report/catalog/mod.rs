@@ -17,8 +17,8 @@
 //! The code that detects the condition calls `recorder.raise(DiskFull { path })`. Several entries may share a code, and
 //! an event that starts or ends a condition has the code of that condition. Every code needs a section in the guide.
 //!
-//! Codes are a public interface. An entry states its [`severity::Impact`], from which its severity follows. The `key` in
-//! the JSON comes from `super::compatibility`, and a new condition needs no entry there.
+//! Codes are a public interface. An entry states its [`severity::Impact`], from which its severity follows. Its object is
+//! public too, because it is part of the `key` and of the stored notification state.
 
 pub mod balancing;
 pub mod collection;
@@ -31,6 +31,7 @@ pub mod etcd;
 pub mod events;
 pub mod host;
 pub mod instances;
+mod keys;
 pub mod metric_sets;
 pub mod notifier;
 pub mod plugins;

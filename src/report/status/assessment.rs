@@ -17,10 +17,9 @@ pub struct Assessment {
     /// The current conditions, the most severe first.
     #[serde(rename = "matters")]
     pub conditions: Vec<Condition>,
-    /// The same conditions with one entry per code. Releases without codes do not send this.
-    #[serde(default)]
+    /// The same conditions with one entry per code.
     pub by_code: Vec<CodeSummary>,
-    /// The daemons that the first line names as missing. Earlier releases do not send this.
+    /// The daemons that the first line names as missing.
     #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
     pub missing: NameSet,
     /// The daemons with a producer that is not being collected, including drained ones.
@@ -44,7 +43,7 @@ impl Assessment {
 }
 
 /// Returns the producers that are known not to be collected.
-pub(super) fn lost_producers(status: &Status) -> NameSet {
+fn lost_producers(status: &Status) -> NameSet {
     let lost = status.groups.iter().flat_map(|group| &group.uncollected).filter(|entry| is_lost(entry, status.at_ms));
     lost.flat_map(|entry| entry.producers.iter()).cloned().collect()
 }
@@ -174,11 +173,11 @@ fn describe_collection(first: &[&Group], status: &Status) -> String {
 mod tests {
     use super::*;
     use crate::report::Code;
+    use crate::report::StatusReason;
     use crate::report::catalog::collection::{CollectionObstacle, ProducersNotCollected};
     use crate::report::catalog::daemon_settings::CommandIneffective;
     use crate::report::catalog::daemons::{AggregatorDown, AggregatorDrained, Failover, SamplerDown};
     use crate::report::catalog::instances::NoLeader;
-    use crate::report::compatibility::StatusReason;
     use crate::report::status::{
         Aggregator, Configuration, DaemonState, Down, Drained, Exempted, Maestro, Refusal, Verdict,
     };
@@ -212,7 +211,7 @@ mod tests {
     }
 
     fn down() -> DaemonState {
-        DaemonState::Down { reason: "connection lost".to_owned().into() }
+        DaemonState::Down { reason: "connection lost".into() }
     }
 
     /// Returns the severity, the sentence, and the code and severity of each condition in the order shown.
@@ -273,21 +272,22 @@ mod tests {
 
     #[test]
     fn only_a_silent_store_with_a_substitute_may_store_twice() {
-        let warns = |stores: &[&str], reason: &str, down: usize| {
+        let warns = |stores: &[&str], may_be_running: bool, down: usize| {
             let mut status = healthy();
             status.groups[0].stores = names(stores).iter().cloned().collect();
             for aggregator in &mut status.groups[0].aggregators[..down] {
-                aggregator.state = DaemonState::Down { reason: reason.into() };
+                aggregator.state =
+                    DaemonState::Down { reason: StatusReason { may_be_running, ..StatusReason::default() } };
             }
             if down == 3 {
                 status.groups[0].uncollected = vec![missing(UncollectedReason::NoAggregator, LONG_AGO_MS, &["n1"])];
             }
             Assessment::of(&status).conditions.iter().any(|condition| condition.line().contains("stored twice"))
         };
-        assert!(warns(&["csv"], "no route to host", 1));
-        assert!(!warns(&["csv"], "connection refused", 1));
-        assert!(!warns(&["csv"], "no route to host", 3));
-        assert!(!warns(&[], "no route to host", 1));
+        assert!(warns(&["csv"], true, 1));
+        assert!(!warns(&["csv"], false, 1));
+        assert!(!warns(&["csv"], true, 3));
+        assert!(!warns(&[], true, 1));
     }
 
     #[test]
@@ -339,7 +339,7 @@ mod tests {
     #[test]
     fn sampler_that_is_down_has_one_condition() {
         let mut status = healthy();
-        let reason = StatusReason::from("connection refused".to_owned());
+        let reason = StatusReason::from("connection refused");
         let why = UncollectedReason::DaemonDown { reason: reason.clone() };
         status.groups[0].uncollected = vec![missing(why, LONG_AGO_MS, &["node-1-ep"])];
         status.samplers.down =
@@ -371,7 +371,7 @@ mod tests {
     #[test]
     fn aggregator_and_sampler_with_the_same_reason_have_separate_conditions() {
         let mut status = healthy();
-        let reason = StatusReason::from("connection refused".to_owned());
+        let reason = StatusReason::from("connection refused");
         let why = UncollectedReason::DaemonDown { reason: reason.clone() };
         status.groups[0].producers = 10;
         status.groups[0].uncollected = vec![missing(why.clone(), LONG_AGO_MS, &["node-1-ep"])];

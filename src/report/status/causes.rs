@@ -8,12 +8,6 @@ use crate::report::catalog::collection::{CollectionObstacle, ProducersNotCollect
 use crate::report::{StatusReason, addresses};
 use crate::util::{Name, NameSet};
 
-impl Uncollected {
-    fn set_cause(&mut self, obstacle: &CollectionObstacle) {
-        (self.cause, self.cause_key) = (obstacle.explain(), obstacle.key());
-    }
-}
-
 impl Status {
     /// Names the missing leader as the reason why the producers of an aggregator that is down have not moved.
     pub(super) fn attribute_uncollected_to_missing_leader(&mut self) {

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
 use super::affecting::{beyond_unmanaged, may_store, on_the_way, only_member};
@@ -34,15 +35,12 @@ pub struct DaemonDetail {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused: Option<Exemption>,
     /// The age of the daemon's newest sample on any aggregator.
-    #[serde(default)]
     pub newest_age_s: Option<u64>,
     /// The schemas and storage policies for which nothing is stored.
-    #[serde(default)]
     pub not_stored: Vec<String>,
     /// The plugins that are configured for the daemon.
     pub plugins: Vec<Name>,
     /// The sampling interval of each plugin.
-    #[serde(default)]
     pub intervals: BTreeMap<Name, String>,
     /// The subscriptions of an aggregator, with their message counts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -51,11 +49,9 @@ pub struct DaemonDetail {
     #[serde(rename = "ways")]
     pub paths: Vec<DataPath>,
     pub refusals: Vec<Refusal>,
-    /// The conditions that affect the daemon, the most severe first. Earlier releases do not send them.
-    #[serde(default)]
+    /// The conditions that affect the daemon, the most severe first.
     pub conditions: Vec<DaemonCondition>,
     /// The other fields as lines of text, for the web UI.
-    #[serde(default)]
     pub about: Vec<String>,
 }
 
@@ -72,8 +68,7 @@ pub struct DaemonCondition {
     /// The cause, the effect and the action, as complete sentences.
     #[serde(rename = "doing")]
     pub advice: String,
-    /// Whether the condition counts towards the result. Earlier releases do not send it.
-    #[serde(default)]
+    /// Whether the condition counts towards the result.
     pub affects_result: bool,
 }
 
@@ -106,7 +101,7 @@ impl DaemonCondition {
 /// Returns the conditions that affect a daemon, the most severe first.
 ///
 /// Reads [`Status::refusals`] and [`Status::findings`] directly, because the assessment omits drained samplers.
-pub(crate) fn conditions_of(daemon: &Name, status: &Status) -> Vec<DaemonCondition> {
+fn conditions_of(daemon: &Name, status: &Status) -> Vec<DaemonCondition> {
     let mut conditions = Vec::new();
     for refusal in status.refusals.iter().filter(|refusal| refusal.daemons.contains(daemon)) {
         let condition = rejection(refusal, status);
@@ -119,8 +114,7 @@ pub(crate) fn conditions_of(daemon: &Name, status: &Status) -> Vec<DaemonConditi
         let is_affected = condition.code == ClusterPaused::CODE || condition.concerns(daemon);
         let is_listed =
             condition.code == CommandRejected::CODE || findings.iter().any(|found| found.id() == condition.id());
-        // A condition from a release without codes cannot be distinguished from a duplicate.
-        if is_affected && !is_listed && !condition.code.is_empty() {
+        if is_affected && !is_listed {
             conditions.push(condition.into());
         }
     }
@@ -146,7 +140,6 @@ pub struct DataPath {
     /// The paths from this aggregator to downstream aggregators.
     pub on: Vec<DataPath>,
     /// The texts for the web UI: this hop, followed by its storage policies if it has any.
-    #[serde(default)]
     pub steps: Vec<String>,
 }
 
@@ -388,7 +381,7 @@ pub(crate) fn condition_lines(detail: &DaemonDetail, status: &Status) -> Vec<Str
 }
 
 /// Describes the aggregator on a path and, as a second item, its storage policies if it has any.
-pub(crate) fn steps(path: &DataPath) -> Vec<String> {
+fn steps(path: &DataPath) -> Vec<String> {
     if path.is_unmanaged {
         return vec![format!("{} (not managed)", path.group)];
     }
@@ -399,7 +392,7 @@ pub(crate) fn steps(path: &DataPath) -> Vec<String> {
 }
 
 fn comma_separated(names: &[Name]) -> String {
-    names.iter().map(Name::as_str).collect::<Vec<_>>().join(", ")
+    names.iter().join(", ")
 }
 
 #[cfg(test)]

@@ -124,8 +124,7 @@ impl Status {
                     UncollectedReason::AggregatorSilent => CollectionObstacle::UnresponsiveWhilePaused,
                     _ => continue,
                 };
-                entry.cause = obstacle.explain();
-                entry.cause_key = obstacle.key();
+                entry.set_cause(&obstacle);
                 if !*is_placed {
                     entry.why = UncollectedReason::Unknown;
                 }

@@ -11,6 +11,7 @@ use crate::config::model::Exemption;
 use crate::placement::Readiness;
 use crate::report::Moving;
 use crate::report::StatusReason;
+use crate::report::catalog::collection::CollectionObstacle;
 use crate::util::{Name, NameSet, serde_hostlist};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -167,7 +168,7 @@ pub struct Aggregator {
 impl Aggregator {
     /// Returns whether the aggregator counts as down only because it does not respond.
     pub(crate) fn may_be_busy(&self) -> bool {
-        matches!(&self.state, DaemonState::Down { reason } if reason.may_be_busy())
+        matches!(&self.state, DaemonState::Down { reason } if reason.is_silent)
     }
 
     /// Creates an aggregator without producers, with defaults for all other fields.
@@ -222,6 +223,7 @@ pub enum DaemonState {
         in_s: u64,
     },
     Down {
+        #[serde(flatten)]
         reason: StatusReason,
     },
 }
@@ -254,7 +256,7 @@ pub struct Uncollected {
     /// A more specific cause and its fix, as sentences; empty if only `why` is known.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cause: String,
-    /// The fixed identifier of `cause`, for `Condition::key`. Releases without this field use `cause` itself.
+    /// The name of the [`CollectionObstacle`] that `cause` explains.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cause_key: String,
     /// Whether an operator has drained the samplers of these producers.
@@ -271,6 +273,18 @@ pub struct Uncollected {
     pub producers: NameSet,
 }
 
+impl Uncollected {
+    pub(crate) fn set_cause(&mut self, obstacle: &CollectionObstacle) {
+        (self.cause, self.cause_key) = (obstacle.explain(), obstacle.name().to_owned());
+    }
+
+    /// Returns the obstacle that `cause` explains. Only those on which notifications depend get their type back.
+    pub(super) fn obstacle(&self) -> Option<CollectionObstacle> {
+        let known = CollectionObstacle::PLUGIN_SYMPTOMS.into_iter().find(|obstacle| obstacle.name() == self.cause_key);
+        (!self.cause.is_empty()).then(|| known.unwrap_or_else(|| CollectionObstacle::Published(self.cause.clone())))
+    }
+}
+
 /// Why producers are not collected. In JSON always an object, such as `{"is": "stale"}`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(tag = "is", rename_all = "snake_case")]
@@ -285,6 +299,7 @@ pub enum UncollectedReason {
     /// maestro, but nothing confirms that the aggregator still collects.
     AggregatorSilent,
     DaemonDown {
+        #[serde(flatten)]
         reason: StatusReason,
     },
     NotConnected,

@@ -15,7 +15,6 @@ use crate::config::model::{Cluster, Relations};
 use crate::report::Condition;
 use crate::report::StatusReason;
 use crate::report::catalog::metric_sets::GroupNotManaged;
-use crate::report::compatibility::without_codes;
 use crate::util::{Name, NameSet};
 
 /// The response of another maestro instance to a status query.
@@ -64,7 +63,6 @@ impl Status {
         self.add_addresses(cluster);
         self.replace_producer_names_with_daemons(cluster);
         self.assessment.by_code = summarize(&self.assessment.conditions);
-        self.explain_reasons();
         self.words = StatusText {
             verdict: if self.is_spare { "UNKNOWN".to_owned() } else { self.verdict(0).to_string() },
             sentence: sentence(&self.with_exemptions_applied(), &self.assessment.conditions, "drained"),
@@ -184,27 +182,6 @@ impl Status {
         }
     }
 
-    /// Translates the reasons why daemons are down from the fixed strings that instances exchange into text for
-    /// operators. Condition keys contain the fixed strings, so this comes after the assessment.
-    fn explain_reasons(&mut self) {
-        let explain = |reason: &mut StatusReason| *reason = StatusReason::Explained(reason.explain());
-        for down in &mut self.samplers.down {
-            explain(&mut down.reason);
-        }
-        for group in &mut self.groups {
-            for aggregator in &mut group.aggregators {
-                if let DaemonState::Down { reason } = &mut aggregator.state {
-                    explain(reason);
-                }
-            }
-            for entry in &mut group.uncollected {
-                if let UncollectedReason::DaemonDown { reason } = &mut entry.why {
-                    explain(reason);
-                }
-            }
-        }
-    }
-
     fn down_reasons(&self) -> BTreeMap<Name, StatusReason> {
         let samplers = self.samplers.down.iter().flat_map(|Down { reason, daemons, .. }| {
             daemons.iter().map(move |daemon| (daemon.clone(), reason.clone()))
@@ -217,10 +194,9 @@ impl Status {
     }
 }
 
-/// Returns whether one condition says all that another does. An instance of an earlier release names only its own
-/// daemons, so its condition stays separate.
+/// Returns whether one condition says all that another does.
 fn covers(one: &Condition, other: &Condition) -> bool {
-    (one.id() == other.id() || without_codes::is_same(one, other)) && one.names.is_superset(&other.names)
+    one.id() == other.id() && one.names.is_superset(&other.names)
 }
 
 impl Samplers {

@@ -15,6 +15,7 @@ mod hold;
 mod join;
 pub(crate) mod nodes;
 pub mod notifications;
+pub(super) mod reason;
 mod refusal;
 mod status_log;
 mod subscriptions;
@@ -50,7 +51,7 @@ pub use nodes::{Node, NodeRun, alike, nodes};
 pub struct Status {
     /// The name of the cluster in etcd, or the path of its file.
     pub cluster: String,
-    /// The version of the maestro instance that has responded. Earlier releases do not send it.
+    /// The version of the maestro instance that has responded.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub maestro_version: String,
     /// When the status was taken, in milliseconds since the epoch.
@@ -65,11 +66,10 @@ pub struct Status {
     /// The groups of aggregators, those of the lowest level first.
     pub groups: Vec<Group>,
     pub samplers: Samplers,
-    /// The LDMS versions of the daemons that are up. Earlier releases do not send them.
-    #[serde(default)]
+    /// The LDMS versions of the daemons that are up.
     pub versions: Vec<RunningVersion>,
     /// The daemons on which a change takes effect only when they restart. Set by [`Status::join`].
-    #[serde(default, with = "serde_hostlist")]
+    #[serde(with = "serde_hostlist")]
     pub awaiting_restart: NameSet,
     /// The samplers that operators have drained. They also appear in `samplers`, but raise no alerts.
     #[serde(rename = "out_of_service", default, skip_serializing_if = "Vec::is_empty")]
@@ -82,15 +82,12 @@ pub struct Status {
     pub ages: BTreeMap<Name, Vec<AgeBucket>>,
     pub refusals: Vec<Refusal>,
     /// The conditions that cannot be derived from the other fields, such as the results of periodic checks.
-    #[serde(default, with = "findings")]
+    #[serde(serialize_with = "findings::serialize")]
     pub findings: Vec<Condition>,
-    #[serde(default)]
     pub gaps: Gaps,
     /// The overall health and all current conditions. Set by [`Status::join`].
-    #[serde(default)]
     pub assessment: Assessment,
     /// The texts for the web UI. Set by [`Status::join`].
-    #[serde(default)]
     pub words: StatusText,
 }
 
@@ -98,10 +95,8 @@ pub struct Status {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct StatusText {
     /// The overall result: `OK`, `WARNING` or `CRITICAL`, or `UNKNOWN` from a spare.
-    #[serde(default)]
     pub verdict: String,
     /// The summary that follows the result.
-    #[serde(default)]
     pub sentence: String,
     /// The state of each aggregator.
     pub aggregators: BTreeMap<Name, String>,
@@ -138,13 +133,13 @@ pub struct Configuration {
     /// The path of maestro's copy of the active configuration, which `maestro_ctrl diff` reads if there is no etcd.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copy: Option<String>,
-    /// The value of `--max-removed`, in percent. Earlier releases do not send it.
+    /// The value of `--max-removed`, in percent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_removed_percent: Option<u8>,
     /// Why a newer configuration is not active, or why the active one may be out of date.
     #[serde(rename = "trouble")]
     pub problem: Option<String>,
-    /// The condition that `problem` describes. Releases without codes do not send it.
+    /// The condition that `problem` describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub condition: Option<Condition>,
     /// Whether there is a newer configuration that is invalid or held back.
@@ -158,7 +153,6 @@ pub struct Gaps {
     pub incidents: usize,
     pub samples: u64,
     /// The number of `incidents` that lost an unknown number of samples, in addition to `samples`.
-    #[serde(default)]
     pub uncounted: usize,
     /// When the latest incident ended, in milliseconds since the epoch.
     pub last_ms: u64,
@@ -198,6 +192,7 @@ pub struct Samplers {
 /// Daemons that are down for the same reason, since the same time.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Down {
+    #[serde(flatten)]
     pub reason: StatusReason,
     /// In milliseconds since the epoch.
     pub since_ms: u64,

@@ -22,8 +22,8 @@ pub struct Node {
     pub state: DaemonState,
     /// When the daemon entered its current `state`, in milliseconds since the epoch.
     pub since_ms: Option<u64>,
-    /// The severity of the node as a whole. Earlier releases do not send it.
-    #[serde(rename = "tone", default)]
+    /// The severity of the node as a whole.
+    #[serde(rename = "tone")]
     pub severity: Severity,
     /// The drain, if an operator has drained the sampler.
     #[serde(rename = "out_of_service", default, skip_serializing_if = "Option::is_none")]
@@ -85,7 +85,7 @@ pub struct NodeRun {
 impl Node {
     /// Derives the severity from the other fields. A pause does not change it, because a paused node still raises
     /// alerts.
-    pub(crate) fn assess(&self) -> Severity {
+    fn assess(&self) -> Severity {
         match &self.state {
             _ if self.drained.is_some() => Severity::Drained,
             DaemonState::Down { .. } => Severity::Critical,

@@ -14,7 +14,6 @@ pub struct Subscribed {
     /// The streams or tags of which messages have arrived; `None` if that is unknown.
     pub received: Option<Vec<Arrivals>>,
     /// The number of further tags, which `received` has no room for.
-    #[serde(default)]
     pub unlisted: usize,
 }
 

@@ -3,7 +3,6 @@
 use serde::{Deserialize, Serialize};
 
 use super::Status;
-use crate::report::compatibility::restarts;
 use crate::util::{Name, NameSet, serde_hostlist};
 
 /// The daemons that run one version of LDMS.
@@ -30,12 +29,8 @@ impl Status {
     }
 
     pub(crate) fn daemons_awaiting_restart(&self) -> NameSet {
-        let pending =
-            self.findings.iter().filter(|each| each.needs_restart || restarts::is_implied_by_code(&each.code));
-        let refused = self
-            .refusals
-            .iter()
-            .filter(|each| each.needs_restart || restarts::is_implied_by_answer(&each.command, &each.answer));
+        let pending = self.findings.iter().filter(|each| each.needs_restart);
+        let refused = self.refusals.iter().filter(|each| each.needs_restart);
         pending
             .flat_map(|condition| &condition.names)
             .chain(refused.flat_map(|refusal| &refusal.daemons))

@@ -43,7 +43,7 @@ fn sections_may_be_empty() {
 
 #[test]
 fn invalid_text_bytes_are_reported_with_position() {
-    let error = |bytes: &[u8]| vec![*decode("f", bytes.to_vec()).unwrap_err()];
+    let error = |bytes: &[u8]| vec![*decode("f", bytes).unwrap_err()];
     assert_cases(
         "files/encoding",
         &[
@@ -53,6 +53,6 @@ fn invalid_text_bytes_are_reported_with_position() {
         ],
     );
     for text in [&b"\xc3\xa4\n"[..], b"\xff\xfe\xe4\0\n\0", b"\xfe\xff\0\xe4\0\n"] {
-        assert_eq!(decode("f", text.to_vec()).unwrap(), "\u{e4}\n");
+        assert_eq!(decode("f", text).unwrap(), "\u{e4}\n");
     }
 }

@@ -2,7 +2,8 @@
 
 use maestro::simulation::testbed::golden::compare;
 
-use super::{AGGREGATOR, imported, storing};
+use super::groups::storing;
+use super::{AGGREGATOR, imported};
 
 const IGNORED: &str = "option -F -x sock:411:agg -l /var/log/agg.log
 failover_config host=b port=411 xprt=sock interval=1s peer_name=b

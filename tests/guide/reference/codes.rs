@@ -63,7 +63,7 @@ fn event_codes_match_their_sections() {
 #[test]
 fn conditions_have_the_severity_of_their_examples() {
     let sections = conditions();
-    for (condition, _) in examples() {
+    for condition in examples() {
         let Section { code, severity } = sections.iter().find(|it| it.code == condition.code.as_str()).unwrap();
         let is_true = match condition.severity {
             Severity::Critical => severity.contains("CRITICAL"),

@@ -159,7 +159,7 @@ fn notifications() -> Vec<Value> {
         let mut status = Status { at_ms: now_ms, ..Status::default() };
         if !names.is_empty() {
             let samplers = vec![(1, names.iter().map(|name| Name::from(*name)).collect())];
-            let down = SamplerDown { samplers, reason: "refused".to_owned().into(), is_widespread: false, now_ms };
+            let down = SamplerDown { samplers, reason: "refused".into(), is_widespread: false, now_ms };
             status.assessment.conditions.push(Condition { group: Some("agg-[1-2]".into()), ..down.into() });
         }
         for pending in state.poll(&Snapshot::of(&status), Duration::from_secs(1)) {

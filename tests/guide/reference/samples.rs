@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use maestro::config::model::Exemption;
 use maestro::dry_run::{self, AggregatorForecast, Collected, Forecast, Move, State};
 use maestro::placement::{Candidate, PlacementInput, Reach, Tolerance, Unit, Weight};
+use maestro::report::StatusReason;
 use maestro::report::catalog::daemons::SamplerDown;
 use maestro::report::status::{
     AgeBucket, Aggregator, Arrivals, Assessment, CodeSummary, Configuration, DaemonCondition, DaemonDetail,
@@ -32,6 +33,10 @@ macro_rules! variants {
 
 fn text() -> String {
     "text".to_owned()
+}
+
+fn reason() -> StatusReason {
+    StatusReason { phrase: text(), may_be_running: true, is_silent: true, has_other_auth: true }
 }
 
 fn names() -> NameSet {
@@ -97,7 +102,7 @@ fn assessment() -> Assessment {
 }
 
 fn states() -> Vec<DaemonState> {
-    variants!(DaemonState: Unknown, Up, Returning { in_s: 1 }, Down { reason: text().into() })
+    variants!(DaemonState: Unknown, Up, Returning { in_s: 1 }, Down { reason: reason() })
 }
 
 fn aggregator(state: DaemonState) -> Aggregator {
@@ -178,7 +183,7 @@ fn group() -> Group {
 
 pub(crate) fn status() -> Status {
     let exempted = Exempted { daemons: names(), terms: terms() };
-    let down = Down { reason: text().into(), since_ms: 1, is_older: true, daemons: names() };
+    let down = Down { reason: reason(), since_ms: 1, is_older: true, daemons: names() };
     let maestro =
         Maestro { name: "mgmt-1".into(), is_alive: true, leads: true, suspended: Some(text()), silent: Some(text()) };
     Status {
@@ -344,7 +349,7 @@ pub(crate) fn all() -> Vec<(&'static str, Value)> {
         EarlierHandover, FirstFetch, Tick, Stop, BatchFull, Other
     );
     let causes = variants!(
-        UncollectedReason: NotPlanned, Unknown, NoAggregator, AggregatorSilent, DaemonDown { reason: text().into() }, NotConnected, NoSets,
+        UncollectedReason: NotPlanned, Unknown, NoAggregator, AggregatorSilent, DaemonDown { reason: reason() }, NotConnected, NoSets,
         NotReady, Stale
     );
     vec![

@@ -76,10 +76,10 @@ pub(crate) fn names(stem: &str, numbers: impl Iterator<Item = usize>) -> NameSet
 }
 
 pub(crate) fn down(reason: &str) -> DaemonState {
-    DaemonState::Down { reason: reason.to_owned().into() }
+    DaemonState::Down { reason: reason.into() }
 }
 
 /// Samplers that are down.
 pub(crate) fn samplers_down(daemons: NameSet) -> Down {
-    Down { reason: "connection refused".to_owned().into(), since_ms: 1_800_000_000_000, is_older: false, daemons }
+    Down { reason: "connection refused".into(), since_ms: 1_800_000_000_000, is_older: false, daemons }
 }

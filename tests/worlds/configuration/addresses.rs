@@ -257,7 +257,8 @@ fn unreachable_readdressed_host_is_reported_and_retries_are_limited() {
     world.readdress(&name("sampler-1"));
     world.run_for(320 * SECOND_US);
     let missing: Vec<_> = world.status().groups.into_iter().flat_map(|group| group.uncollected).collect();
-    let has_expected_cause = missing.iter().all(|entry| entry.cause_key == CollectionObstacle::SourceUnreachable.key());
+    let has_expected_cause =
+        missing.iter().all(|entry| entry.cause_key == CollectionObstacle::SourceUnreachable.name());
     assert!(missing.len() == 1 && has_expected_cause, "{missing:?}");
     world.run_for(3_700 * SECOND_US);
     assert_eq!(producer_additions(&world, "sampler-1", moved_us).len(), 9, "one for the move, and eight retries");

@@ -166,7 +166,7 @@ fn producer_that_cannot_get_its_new_port_collects_through_the_old_one() {
 fn producer_that_cannot_get_its_new_host_asks_for_a_restart_of_its_aggregator() {
     let mut world = taken_over_with_old_addresses("former-");
     let uncollected = world.status().groups.swap_remove(0).uncollected;
-    let stranded = uncollected.iter().filter(|entry| entry.cause_key == CollectionObstacle::ProducerUndeletable.key());
+    let stranded = uncollected.iter().filter(|entry| entry.cause_key == CollectionObstacle::ProducerUndeletable.name());
     assert_eq!(stranded.map(|entry| entry.producers.len()).sum::<usize>(), 6, "{uncollected:#?}");
 
     let aggregators = ["agg-1", "agg-2", "agg-3"].map(name);

@@ -207,4 +207,5 @@ fn nodes_that_failed_one_by_one_and_boot_together_share_their_temporary_updaters
     let added = sent(&world, begin_us, Verb::UpdtrAdd);
     assert!(added.iter().filter(|(daemon, _)| daemon == "agg-1").count() < RACK, "{added:?}");
     assert_eq!(world.samples_missing(world.now_us() - 20 * SECOND_US), [""; 0]);
+    world.assert_converges();
 }

@@ -147,7 +147,7 @@ fn failover_of_advertised_samplers_is_a_warning_that_dates_from_the_failure() {
             world.run_for(5 * MS_US);
             for entry in &world.status().groups[0].uncollected {
                 assert!(entry.since_ms >= failed_us / MS_US, "{fault:?}: {entry:?}");
-                assert_ne!(entry.cause_key, CollectionObstacle::MustAdvertiseAgain.key(), "{fault:?}");
+                assert_ne!(entry.cause_key, CollectionObstacle::MustAdvertiseAgain.name(), "{fault:?}");
             }
             let (verdict, sentence) = world.verdict();
             assert_ne!(verdict, Verdict::Critical, "{fault:?}: {sentence}");

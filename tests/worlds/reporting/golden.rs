@@ -392,8 +392,6 @@ fn statuses() {
         silent: None,
     };
     let with = |maestros: Vec<Maestro>| Status { maestros, ..status.clone() };
-    let mut from_older_release = status.clone();
-    from_older_release.configuration.problem = Some("the new configuration removes 3 of 4 samplers".to_owned());
     let mut held_back = status.clone();
     let smaller = self::cluster(&[("node-[1-4]", "node-[1-2]"), ("h-[1-4]", "h-[1-2]")]);
     let origin = ConfigOrigin::File("orion.yaml".into());
@@ -445,7 +443,6 @@ fn statuses() {
         ("the only one is suspended", with(vec![maestro(1, true, Some("etcd does not answer"))]), vec![], &cluster),
         ("one of two cannot be asked", without_some, silent, &cluster),
         ("a configuration is held back", held_back, vec![], &cluster),
-        ("a release without codes holds a configuration back", from_older_release, vec![], &cluster),
         ("there is no configuration", empty, vec![], &no_groups),
         ("nothing is known yet", unconfigured("etcd does not answer"), vec![], &no_groups),
         ("there are no aggregators", samplers_only, vec![], &no_groups),

@@ -42,7 +42,7 @@ fn samplers_that_maestro_has_yet_to_configure_are_reported_without_blame() {
         world.run_for(25 * SECOND_US);
 
         let status = world.joined_status();
-        let causes = status.groups[0].uncollected.iter().map(|entry| (entry.producers.len(), &entry.cause_key));
-        assert_eq!(causes.collect::<Vec<_>>(), [(6, &CollectionObstacle::MaestroOverloaded.key())]);
+        let causes = status.groups[0].uncollected.iter().map(|entry| (entry.producers.len(), &*entry.cause_key));
+        assert_eq!(causes.collect::<Vec<_>>(), [(6, CollectionObstacle::MaestroOverloaded.name())]);
     });
 }

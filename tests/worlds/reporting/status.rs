@@ -324,7 +324,7 @@ fn unaccepted_daemons_are_reported_with_the_cause() {
     world.skip_convergence_check();
     let filters = vec!["`regex: compute.*`".to_owned()];
     let obstacle = CollectionObstacle::NoAdvertisement { group: name("agg-[1-2]"), filters };
-    assert_eq!(uncollected(&world)[0].cause_key, obstacle.key());
+    assert_eq!(uncollected(&world)[0].cause_key, obstacle.name());
 }
 
 #[test]
@@ -334,7 +334,7 @@ fn daemons_that_know_only_the_failed_aggregator_are_reported() {
     assert_eq!(uncollected(&world), []);
     world.kill(&name("agg-1"));
     world.run_for(30 * SECOND_US);
-    assert_eq!(uncollected(&world)[0].cause_key, CollectionObstacle::NotAdvertisedToLiveAggregator.key());
+    assert_eq!(uncollected(&world)[0].cause_key, CollectionObstacle::NotAdvertisedToLiveAggregator.name());
     world.skip_convergence_check();
 }
 

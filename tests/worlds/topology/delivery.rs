@@ -145,7 +145,7 @@ fn sampler_that_keeps_restarting_before_its_first_sample_is_reported() {
             if restart >= 4 {
                 assert_eq!(
                     (world.verdict().0, causes(&world)),
-                    (Verdict::Critical, vec!["keeps restarting".to_owned()])
+                    (Verdict::Critical, vec!["keeps_restarting".to_owned()])
                 );
             }
         }

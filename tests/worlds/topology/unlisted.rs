@@ -54,7 +54,7 @@ fn status_says_that_the_aggregator_cannot_resolve_the_host_name() {
         }
         world.kill(&owner);
         world.run_for(40 * SECOND_US);
-        assert_eq!(causes(&world), ["host name not resolved"]);
+        assert_eq!(causes(&world), ["host_name_not_resolved"]);
     });
 }
 

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use itertools::Itertools;
+
 use crate::config::model::{Cluster, Endpoint, ProducerKind, Relations};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
@@ -202,7 +204,7 @@ fn warn_about_duplicate_producers(cluster: &Cluster, relations: &Relations, repo
         let message = format!(
             "group `{name}` collects `{}` through more than one endpoint, such as {}",
             hostlist::fold(by_daemon.keys()),
-            producers.iter().map(|producer| format!("`{producer}`")).collect::<Vec<_>>().join(" and ")
+            producers.iter().map(|producer| format!("`{producer}`")).join(" and ")
         );
         let help = "list only one endpoint of each daemon; an aggregator cannot collect the same metric set twice";
         report.warn_at(&ClusterPart::Peers(name.clone()), message, help);

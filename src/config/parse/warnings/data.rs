@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use itertools::Itertools;
+
 use crate::config::model::{Cluster, Plugin, PluginConfig, Relations};
 use crate::config::yaml::suggestions::suggestion;
 use crate::ldmsd::PluginProperty;
@@ -85,7 +87,7 @@ impl SampledData {
 
     /// Returns the help text for a schema that no sampler produces.
     pub(super) fn unknown_schema_help(&self, schema: &str) -> String {
-        let listed = self.schemas.iter().map(|schema| format!("`{schema}`")).collect::<Vec<_>>().join(", ");
+        let listed = self.schemas.iter().map(|schema| format!("`{schema}`")).join(", ");
         suggestion(
             schema,
             self.schemas.iter().map(String::as_str),

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, HashSet};
 use tracing::debug;
 
 use super::blockage::{Blockage, PeerState, SEARCH_TIME};
-use super::detours::TRIAL_PAUSE;
 use super::paths::{self, Outlets, Passage, Path};
 use super::scouting::Rounds;
 use super::suspects::Suspects;
+use crate::controller::group::failed_moves::RETRY_PAUSE;
 use crate::controller::group::plan::{Interruption, PlanContext};
 use crate::controller::group::state::GroupState;
 use crate::util::{MonoTime, Name};
@@ -32,7 +32,7 @@ impl Blockages {
         // A trial that is due waits for the end of the probation.
         let awaiting_trial: Vec<Name> = previous
             .keys()
-            .filter(|producer| state.homes.get(*producer).is_some_and(|home| state.detours.bypasses(home)))
+            .filter(|producer| state.homes.get(*producer).is_some_and(|home| state.failed.detours.bypasses(home)))
             .cloned()
             .collect();
         let outlets: Outlets<'_> =
@@ -48,7 +48,8 @@ impl Blockages {
                 self.once_connected.insert(producer.clone());
             }
             // On a member that is cut off, an earlier attempt to connect can keep the producer from starting.
-            let is_known_cut = || state.detours.of(owner).is_some_and(|detour| detour.peers.contains_key(producer));
+            let is_known_cut =
+                || state.failed.detours.of(owner).is_some_and(|detour| detour.peers.contains_key(producer));
             let is_followed =
                 known.is_some() || (path.passage == Passage::Blocked && (path.view.is_some() || is_known_cut()));
             if !is_followed {
@@ -102,9 +103,9 @@ impl Blockages {
             for (aggregator, peer) in failed {
                 let is_collector = context.daemon_of(&producer) != Some(&peer);
                 if is_collector || context.views.is_up(&peer) || paths::is_stalled(context, &aggregator) {
-                    state.detours.add(&aggregator, &producer, &peer, context.now.mono + TRIAL_PAUSE);
+                    state.failed.detours.add(&aggregator, &producer, &peer, context.now.mono + RETRY_PAUSE);
                 } else {
-                    state.detours.add_unproven(&aggregator, &producer, &peer, context.now.mono);
+                    state.failed.detours.add_unproven(&aggregator, &producer, &peer, context.now.mono);
                 }
             }
         }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::blockages::Blockages;
-use super::detours::Detour;
 use super::paths;
+use crate::controller::group::failed_moves::detours::Detour;
 use crate::controller::group::plan::PlanContext;
 use crate::controller::group::state::GroupState;
 use crate::util::Name;
@@ -29,7 +29,7 @@ impl Guests {
 impl Blockages {
     pub(super) fn guests(&self, state: &GroupState, context: PlanContext<'_>) -> Guests {
         let is_awaiting = |home: &&Name| {
-            let is_at_fault = state.detours.of(home).is_some_and(Detour::is_proven);
+            let is_at_fault = state.failed.detours.of(home).is_some_and(Detour::is_proven);
             paths::is_responsive(context, home) && !context.drains.is_drained(home) && !is_at_fault
         };
         let mut guests = Guests { counts: BTreeMap::new(), limit: 0 };

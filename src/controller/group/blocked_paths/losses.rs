@@ -22,7 +22,7 @@ impl Blockage {
         let is_counted_upstream = is_aggregator && context.daemon_of(&self.producer) == Some(&self.peer);
         let was_running = match context.views.up(&self.peer) {
             Some(peer) => is_aggregator || !self.is_part_of_outage(peer),
-            None => state.detours.has_producer(&self.producer),
+            None => state.failed.detours.has_producer(&self.producer),
         };
         ((self.is_serious() || self.is_pushed) && was_running && !is_counted_upstream).then_some(Interruption {
             producer: self.producer,

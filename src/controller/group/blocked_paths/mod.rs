@@ -20,14 +20,12 @@
 //! | [`scouting`] | The state of that search |
 //! | [`losses`] | Decides whether a blockage has lost samples that nothing else reports |
 //! | [`suspects`] | Defers the verdict on a member while an advertiser may still be connecting to it |
-//! | [`detours`] | Remembers the members at fault, which are *bypassed* |
-//! | [`trials`] | Keeps producers away from those until their paths work again |
+//! | [`trials`] | Keeps producers away from the members at fault, until their paths work again |
 //!
 //! This file has the planner's methods. Paths also change between plans, and outlast a maestro instance.
 
 mod blockage;
 pub(super) mod blockages;
-pub(super) mod detours;
 mod guests;
 mod losses;
 mod moves;
@@ -61,13 +59,13 @@ impl GroupPlanner {
 
     /// Lets the next plan try an aggregator that has failed to take or to deliver producers.
     pub(in crate::controller) fn allow_trial(&mut self, aggregator: &Name, now: MonoTime) {
-        self.state.allow_trial(aggregator, now);
+        self.state.failed.allow_trial(aggregator, now);
         self.blockages.request_scouts(aggregator);
     }
 
     /// Returns what the checkpoint should say about a member; `None` before the first plan.
     pub(in crate::controller) fn blocked_paths(&self, member: &Name) -> Option<BlockedPaths> {
-        let bypassed = self.state.detours.of(member).into_iter().flat_map(|detour| &detour.peers);
+        let bypassed = self.state.failed.detours.of(member).into_iter().flat_map(|detour| &detour.peers);
         self.is_placed().then(|| BlockedPaths::new(self.blockages.stuck_on(member), bypassed))
     }
 
@@ -79,9 +77,9 @@ impl GroupPlanner {
                 self.blockages.inherit(context, producer, member);
             }
             for (producer, peer) in &paths.bypassed {
-                self.state.detours.add(member, producer, peer, context.now.mono);
+                self.state.failed.detours.add(member, producer, peer, context.now.mono);
             }
-            self.state.allow_trial(member, context.now.mono);
+            self.state.failed.allow_trial(member, context.now.mono);
         }
         scouts::end_inherited_visits(&mut self.state, context);
     }

@@ -11,10 +11,10 @@ use tracing::debug;
 
 use super::blockage::{Blockage, CONFIRMATION, PeerState};
 use super::blockages::Blockages;
-use super::detours::KnownCuts;
 use super::paths;
 use super::witnesses::Witness;
 use crate::controller::group::assignments;
+use crate::controller::group::failed_moves::KnownCuts;
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::controller::group::state::{Cause, GroupState, HandoverKey, Moves};
 use crate::controller::group::substitutes::Substitutes;
@@ -50,7 +50,7 @@ impl Blockages {
         for (producer, to) in self.choose_moves(state, context, candidates, takeovers, outcome) {
             let Some(blockage) = self.current.get_mut(&producer) else { continue };
             let from = &blockage.owner;
-            state.detours.on_failed_turn(from, &producer, now);
+            state.failed.detours.on_failed_turn(from, &producer, now);
             state.begin_handover(HandoverKey::new(&producer, from), to, Cause::Retry, now);
             moves.add(from, to, &producer);
             peers.insert(producer, blockage.peer.clone());
@@ -74,7 +74,7 @@ impl Blockages {
         takeovers: &Takeovers,
         outcome: &mut PlanOutcome,
     ) -> Vec<(Name, &'c Name)> {
-        let cuts = state.detours.known_cuts(context);
+        let cuts = state.failed.known_cuts(context);
         let mut overdue = Vec::new();
         for blockage in self.current.values() {
             match blockage.next_move_at(context, &cuts) {
@@ -110,7 +110,7 @@ impl Blockages {
     }
 
     pub(super) fn may_move(&self, state: &GroupState, context: PlanContext<'_>) -> bool {
-        let cuts = state.detours.known_cuts(context);
+        let cuts = state.failed.known_cuts(context);
         self.current.values().any(|blockage| blockage.next_move_at(context, &cuts).is_some())
     }
 

@@ -17,13 +17,14 @@ use crate::util::{MonoTime, Name};
 pub(super) const MAX_RETRY_PAUSE: Duration = Duration::from_secs(64);
 /// After an outage, a daemon has advertised itself again within this time: one pause of TCP, and a restart of its
 /// advertiser.
-pub(super) const ADVERTISEMENT_TIME: Duration = MAX_RETRY_PAUSE.saturating_add(Duration::from_secs(26));
+pub(in crate::controller::group) const ADVERTISEMENT_TIME: Duration =
+    MAX_RETRY_PAUSE.saturating_add(Duration::from_secs(26));
 /// A collector that has been connecting for this long is not merely starting.
 const ISOLATION_TIME: Duration = Duration::from_secs(10);
 
 /// The state of one connection, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Passage {
+pub(in crate::controller::group) enum Passage {
     Blocked,
     Undecided,
     /// Whatever is missing has another cause, such as a hung plugin.
@@ -32,10 +33,10 @@ pub(super) enum Passage {
 
 /// The connection over which a downstream aggregator collects from a member.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Outlet<'a> {
+pub(in crate::controller::group) struct Outlet<'a> {
     pub(super) collector: &'a Name,
     /// `None` while an earlier attempt to connect keeps the collector from starting the producer.
-    pub(super) view: Option<&'a ProducerView>,
+    pub(in crate::controller::group) view: Option<&'a ProducerView>,
     pub(super) passage: Passage,
 }
 
@@ -44,7 +45,7 @@ pub(super) struct Path<'a> {
     pub(super) passage: Passage,
     /// The neighbor and the connection at which `passage` was found.
     pub(super) peer: &'a Name,
-    pub(super) view: Option<&'a ProducerView>,
+    pub(in crate::controller::group) view: Option<&'a ProducerView>,
     /// A fetch over that connection hangs, or is overdue on a stalled aggregator.
     pub(super) is_stuck: bool,
 }
@@ -85,7 +86,12 @@ impl<'a> Path<'a> {
 }
 
 /// Judges the connection from an aggregator to the daemon `source`; `None` unless it is meant to carry samples.
-pub(super) fn judge(context: PlanContext<'_>, aggregator: &Name, producer: &Name, source: &Name) -> Option<Passage> {
+pub(in crate::controller::group) fn judge(
+    context: PlanContext<'_>,
+    aggregator: &Name,
+    producer: &Name,
+    source: &Name,
+) -> Option<Passage> {
     let view = context.views.running(aggregator, producer)?;
     // A set that lacks memory or an updater, or whose name is taken, stays before its lookup instead.
     let is_looking_up = || {
@@ -106,7 +112,7 @@ pub(super) fn judge(context: PlanContext<'_>, aggregator: &Name, producer: &Name
 }
 
 /// Returns the connection to the downstream group that is worst off; `None` if no group collects from the member.
-pub(super) fn outlet<'a>(context: PlanContext<'a>, member: &Name) -> Option<Outlet<'a>> {
+pub(in crate::controller::group) fn outlet<'a>(context: PlanContext<'a>, member: &Name) -> Option<Outlet<'a>> {
     let best_of_group = |(group, producer): &'a (Name, Name)| {
         let outlet = |collector: &'a Name| {
             if is_stopping(context, collector, producer) && context.views.is_starting(collector, producer) {
@@ -123,12 +129,15 @@ pub(super) fn outlet<'a>(context: PlanContext<'a>, member: &Name) -> Option<Outl
 }
 
 /// A producer cannot stop, or start again, while an attempt to connect hangs. That can take two minutes.
-pub(super) fn is_stopping(context: PlanContext<'_>, aggregator: &Name, producer: &Name) -> bool {
+pub(in crate::controller::group) fn is_stopping(context: PlanContext<'_>, aggregator: &Name, producer: &Name) -> bool {
     let found = context.views.observed(aggregator).and_then(|observed| observed.producers.get(producer));
     found.is_some_and(|found| found.state == ProducerState::Stopping)
 }
 
-pub(super) fn blocked_collector<'a>(context: PlanContext<'a>, aggregator: &Name) -> Option<&'a Name> {
+pub(in crate::controller::group) fn blocked_collector<'a>(
+    context: PlanContext<'a>,
+    aggregator: &Name,
+) -> Option<&'a Name> {
     outlet(context, aggregator).filter(|outlet| outlet.passage == Passage::Blocked).map(|outlet| outlet.collector)
 }
 
@@ -169,7 +178,7 @@ pub(super) fn may_have_samples(context: PlanContext<'_>, producer: &Name) -> boo
 }
 
 /// Returns the producers from which an aggregator is getting samples.
-pub(super) fn delivering<'a>(
+pub(in crate::controller::group) fn delivering<'a>(
     context: PlanContext<'a>,
     aggregator: &Name,
 ) -> impl Iterator<Item = (&'a Name, &'a ProducerView)> + use<'a> {
@@ -205,7 +214,7 @@ fn samples(context: PlanContext<'_>, daemon: &Name) -> bool {
 }
 
 /// Returns whether an aggregator gets samples that no other member of its group gets. In a trial, it may have none.
-pub(super) fn delivers_alone(context: PlanContext<'_>, aggregator: &Name) -> bool {
+pub(in crate::controller::group) fn delivers_alone(context: PlanContext<'_>, aggregator: &Name) -> bool {
     let members = context.site.group_of(aggregator).map_or(&[][..], |group| &group.aggregators);
     delivering(context, aggregator).any(|(producer, _)| {
         let others = members.iter().filter(|member| *member != aggregator);

@@ -14,12 +14,12 @@ use tracing::debug;
 
 use super::blockage::{Blockage, CONFIRMATION, SEARCH_TIME};
 use super::blockages::Blockages;
-use super::detours::{KnownCuts, TRIAL_PAUSE};
 use super::moves::TURN;
 use super::paths;
 use super::scouting::{Place, Purpose, Rounds};
 use super::witnesses::Witness;
 use crate::controller::group::assignments;
+use crate::controller::group::failed_moves::{KnownCuts, RETRY_PAUSE};
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::controller::group::state::{Cause, GroupState, HandoverKey};
 use crate::controller::group::substitutes::Substitutes;
@@ -28,7 +28,7 @@ use crate::placement::Candidate;
 use crate::util::{ExponentialBackoff, MonoTime, Name};
 
 /// The time between two rounds for the blockages that are younger than [`RECENT`]. The older ones have separate rounds,
-/// [`TRIAL_PAUSE`] apart, so that the nodes that are off delay no new blockage.
+/// [`RETRY_PAUSE`] apart, so that the nodes that are off delay no new blockage.
 const SHORT_PAUSE: Duration = Duration::from_secs(40);
 const RECENT: Duration = Duration::from_secs(600);
 /// A producer whose daemon responds to maestro visits each member this often, whatever the rounds do.
@@ -62,7 +62,7 @@ impl Blockages {
             self.begin_rounds(&free, &witnesses, context);
             self.move_scouts(&free, &witnesses, state, context, candidates);
         }
-        let cuts = state.detours.known_cuts(context);
+        let cuts = state.failed.known_cuts(context);
         for blockage in self.current.values().filter(|each| !each.is_on_probation()) {
             let is_busy = blockage.scouting.is_visiting() || blockage.scouting.order.is_some();
             let next = blockage.next_step_at(&self.rounds, context, &cuts).filter(|time| now < *time);
@@ -72,7 +72,7 @@ impl Blockages {
     }
 
     pub(super) fn is_scouting_due(&self, state: &GroupState, context: PlanContext<'_>) -> bool {
-        let cuts = state.detours.known_cuts(context);
+        let cuts = state.failed.known_cuts(context);
         let mut times = self.current.values().filter_map(|each| each.next_step_at(&self.rounds, context, &cuts));
         times.any(|time| time <= context.now.mono)
     }
@@ -131,7 +131,7 @@ impl Blockages {
 
     /// Returns the producers that may move now, those first that have waited longest.
     fn free_producers(&self, state: &GroupState, context: PlanContext<'_>) -> Vec<Name> {
-        let cuts = state.detours.known_cuts(context);
+        let cuts = state.failed.known_cuts(context);
         let is_free = |each: &&Blockage| each.free_at(context, &cuts).is_some_and(|time| time <= context.now.mono);
         let mut free: Vec<&Blockage> = self.current.values().filter(is_free).collect();
         free.sort_by_key(|each| each.turn_since);
@@ -264,7 +264,7 @@ impl Blockage {
     }
 
     fn round_pause(&self, now: MonoTime) -> Duration {
-        if now < self.since + RECENT { SHORT_PAUSE } else { TRIAL_PAUSE }
+        if now < self.since + RECENT { SHORT_PAUSE } else { RETRY_PAUSE }
     }
 
     fn next_round_at(&self, rounds: &Rounds, now: MonoTime) -> MonoTime {
@@ -339,7 +339,7 @@ pub(super) fn end_inherited_visits(state: &mut GroupState, context: PlanContext<
             *home != owner
                 && paths::is_responsive(context, home)
                 && !context.drains.is_drained(home)
-                && !state.detours.bypasses(home)
+                && !state.failed.detours.bypasses(home)
         })?;
         Some((HandoverKey::new(producer, owner), home.clone()))
     });

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use super::detours::TRIAL_PAUSE;
 use super::paths::ADVERTISEMENT_TIME;
+use crate::controller::group::failed_moves::RETRY_PAUSE;
 use crate::controller::group::plan::PlanContext;
 use crate::controller::group::state::{GroupState, HandoverKey};
 use crate::util::{MonoTime, Name};
@@ -29,7 +29,7 @@ impl Suspects {
         });
         for (HandoverKey { producer, from }, _) in self.0.extract_if(.., |_, verdict_at| *verdict_at <= now) {
             if let Some(daemon) = context.daemon_of(&producer) {
-                state.detours.add(&from, &producer, daemon, now + TRIAL_PAUSE);
+                state.failed.detours.add(&from, &producer, daemon, now + RETRY_PAUSE);
             }
         }
     }

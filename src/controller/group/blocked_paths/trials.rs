@@ -6,9 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::blockages::Blockages;
-use super::detours::{Detour, KnownCuts};
 use super::paths::{self, MAX_RETRY_PAUSE, Passage, blocked_collector};
 use crate::controller::facts::finding::Finding;
+use crate::controller::group::failed_moves::KnownCuts;
+use crate::controller::group::failed_moves::detours::Detour;
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::controller::group::state::{GroupState, HandoverKey};
 use crate::controller::group::substitutes::Substitutes;
@@ -22,7 +23,7 @@ const RECONNECTION_TIME: Duration = MAX_RETRY_PAUSE.saturating_add(Duration::fro
 /// Forgets the producers that their aggregator delivers again, or that will not return to it.
 /// Returns whether a trial has become due early.
 pub(super) fn update(state: &mut GroupState, context: PlanContext<'_>) -> bool {
-    let mut detours = std::mem::take(&mut state.detours);
+    let mut detours = std::mem::take(&mut state.failed.detours);
     let moving: BTreeSet<&Name> = state.handovers().keys().map(|key| &key.producer).collect();
     detours.retain(context.now.mono, |aggregator, producer, peer, trial_at| {
         let may_return = match state.owners().get(producer) {
@@ -37,8 +38,8 @@ pub(super) fn update(state: &mut GroupState, context: PlanContext<'_>) -> bool {
         };
         may_return && context.group.aggregators.contains(aggregator)
     });
-    state.detours = detours;
-    state.detours.follow_isolation(context)
+    state.failed.detours = detours;
+    state.failed.detours.follow_isolation(context)
 }
 
 /// Judges the connection on which the owner of a producer has failed before. Only samples prove that it is open, and only
@@ -59,13 +60,13 @@ fn passage_to(context: PlanContext<'_>, owner: &Name, producer: &Name, peer: &Na
 /// Cancels each trial whose substitute is down, so that its failover chooses a path that is known to work.
 pub(in crate::controller::group) fn cancel_if_substitute_failed(state: &mut GroupState, context: PlanContext<'_>) {
     let is_interrupted = |key: &&HandoverKey| {
-        let detour = state.owners().get(&key.producer).and_then(|owner| state.detours.of(owner));
+        let detour = state.owners().get(&key.producer).and_then(|owner| state.failed.detours.of(owner));
         !context.views.is_up(&key.from) && detour.is_some_and(|detour| detour.peers.contains_key(&key.producer))
     };
     let interrupted: Vec<HandoverKey> = state.handovers().keys().filter(is_interrupted).cloned().collect();
     for key in interrupted {
         if let Some(aggregator) = state.give_back(&key) {
-            state.detours.on_failed_handover(context, &aggregator, &key.producer);
+            state.failed.detours.on_failed_handover(context, &aggregator, &key.producer);
         }
     }
 }
@@ -79,7 +80,7 @@ pub(in crate::controller::group) fn divert(
     candidates: &[Candidate],
     outcome: &mut PlanOutcome,
 ) {
-    let (cuts, now) = (state.detours.known_cuts(context), context.now.mono);
+    let (cuts, now) = (state.failed.known_cuts(context), context.now.mono);
     let mut substitutes = None;
     new_owners.retain(|producer, to| {
         let owner = state.owners().get(producer).filter(|owner| context.views.is_up(owner));
@@ -147,7 +148,7 @@ fn would_stay_idle(cuts: &KnownCuts<'_>, context: PlanContext<'_>, member: &Name
 /// Returns a finding for each member that others stand in for, because it cannot reach its neighbors.
 pub(super) fn findings(state: &GroupState, context: PlanContext<'_>) -> Vec<Finding> {
     let finding = |aggregator: &Name| {
-        let detour = state.detours.of(aggregator);
+        let detour = state.failed.detours.of(aggregator);
         // This also finds an aggregator that an earlier maestro instance has bypassed.
         let is_bypassed = || {
             let returned_at = context.views.up(aggregator).and_then(|view| view.since);

@@ -43,7 +43,7 @@ impl Blockages {
         let is_common_outage =
             cut_off.len() > 1 && context.up().all(|(name, _)| paths::delivering(context, name).next().is_none());
         let has_moved = |producer: &Name| {
-            state.detours.has_producer(producer)
+            state.failed.detours.has_producer(producer)
                 || self.current.get(producer).is_some_and(|each| !each.failed.is_empty() || each.scouting.is_visiting())
         };
         let witness = |candidate: &'c Candidate| {

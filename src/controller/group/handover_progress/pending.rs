@@ -244,7 +244,7 @@ impl PendingHandover<'_> {
         });
         let links = with_sets.flat_map(|(_, owner)| direct(owner));
         let is_unproven = |link: &Link<'_>| {
-            link.view.offered == 0 || link.view.connection_since < self.state.detours.renewed_at(link.upstream)
+            link.view.offered == 0 || link.view.connection_since < self.state.failed.detours.renewed_at(link.upstream)
         };
         links.filter(|link| is_unproven(link) && !self.context.views.contact(link.aggregator).has_timed_out()).collect()
     }

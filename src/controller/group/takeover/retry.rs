@@ -25,8 +25,6 @@ const BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(5), max: Duration::from_secs(300) };
 /// The additional time for starting a producer or looking up its sets, beyond one update interval.
 const STALLED_LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long balancing avoids an aggregator that has failed to collect a producer.
-const AVOID_DURATION: Duration = Duration::from_secs(300);
 
 impl Takeover {
     /// Gives the producers that are not collected by their deadline to other owners.
@@ -100,10 +98,10 @@ impl Takeover {
             tried.push(from.clone());
             let untried = candidates.iter().filter(|each| may_retry && !tried.contains(&each.name));
             let Some(to) = substitutes.choose(producer, untried, state, context) else {
-                state.avoided.retain(|aggregator, _| !tried.contains(aggregator));
+                state.failed.acquit(tried);
                 continue;
             };
-            state.avoided.insert(from.clone(), context.now.mono + AVOID_DURATION);
+            state.failed.avoid(&from, context.now.mono);
             state.begin_handover(HandoverKey::new(producer, &from), to, Cause::Retry, context.now.mono);
             owner.clone_from(to);
             moves.entry(stall).or_default().add(&from, to, producer);

@@ -9,7 +9,6 @@ use crate::report::catalog::collection::{
 };
 use crate::report::catalog::daemons::SamplerDown;
 use crate::report::catalog::severity::{age, severity};
-use crate::report::compatibility::read_obstacle;
 use crate::report::status::{Aggregator, DaemonState, Group, Status, Uncollected, UncollectedReason};
 use crate::report::{Cases, Condition, Impact, Severity};
 use crate::util::NameSet;
@@ -82,8 +81,8 @@ fn obstacle(entry: &Uncollected, group: &Group, status: &Status) -> CollectionOb
     if matches!(entry.why, UncollectedReason::NotConnected | UncollectedReason::NotPlanned) && is_denied {
         return CollectionObstacle::UserDenied;
     }
-    if !entry.cause.is_empty() {
-        return read_obstacle(&entry.cause_key, &entry.cause);
+    if let Some(obstacle) = entry.obstacle() {
+        return obstacle;
     }
     let is_recent = is_recent(entry.since_ms, status.at_ms);
     match &entry.why {

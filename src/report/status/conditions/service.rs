@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use crate::report::Condition;
 use crate::report::catalog::configuration::ConfigMissing;
 use crate::report::catalog::instances::{InstanceDown, InstanceSuspended, InstanceUnreachable, NoLeader};
-use crate::report::compatibility::without_codes;
 use crate::report::status::{Configuration, Status};
 use crate::util::NameSet;
 
@@ -41,17 +40,6 @@ pub(super) fn instances(status: &Status) -> Vec<Condition> {
 
 pub(super) fn configuration(status: &Status) -> Option<Condition> {
     let Configuration { problem, condition, daemons, .. } = &status.configuration;
-    if condition.is_some() {
-        return condition.clone();
-    }
-    match problem {
-        // An instance without a configuration is suspended for the same reason.
-        Some(_) if status.maestros.iter().any(|maestro| maestro.suspended == *problem) => None,
-        // Releases without codes send only the text.
-        Some(problem) => {
-            Some(without_codes::source_condition(Condition { what: problem.clone(), ..Condition::default() }))
-        }
-        None if *daemons == 0 => Some(ConfigMissing { selector: String::new() }.into()),
-        None => None,
-    }
+    let is_missing = problem.is_none() && *daemons == 0;
+    condition.clone().or_else(|| is_missing.then(|| ConfigMissing { selector: String::new() }.into()))
 }

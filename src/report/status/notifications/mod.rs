@@ -16,13 +16,11 @@ use std::time::Duration;
 
 pub(crate) use extent::Extent;
 pub use notification::{Notification, Transition};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 pub use snapshot::Snapshot;
 
 use self::problem::Problem;
-use crate::report::catalog::instances::Unclassified;
-use crate::report::compatibility::{notification_key, without_codes};
-use crate::report::{Condition, Severity};
+use crate::report::{Condition, ConditionId, Severity};
 use crate::util::time::millis;
 
 /// The rate limit for warnings allows a burst of this size.
@@ -35,7 +33,7 @@ const REFILL_INTERVAL_MS: u64 = 300_000;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct NotificationState {
     /// The problems, by the `key` of their notifications.
-    #[serde(rename = "matters")]
+    #[serde(rename = "matters", deserialize_with = "read_problems")]
     problems: BTreeMap<String, Problem>,
     /// When the rate limit allows a full burst of warnings again. After a restart, it does so at once.
     #[serde(skip)]
@@ -43,6 +41,13 @@ pub struct NotificationState {
     /// When the last warning was delivered.
     #[serde(skip)]
     spent_at_ms: u64,
+}
+
+/// Drops the problems that were stored without an ID. One that lasts is notified once more.
+fn read_problems<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<String, Problem>, D::Error> {
+    let mut problems = BTreeMap::<String, Problem>::deserialize(deserializer)?;
+    problems.retain(|_, problem| !problem.id.code.is_empty());
+    Ok(problems)
 }
 
 /// A notification that is due. Pass it to [`NotificationState::record_delivery`] or
@@ -106,36 +111,26 @@ impl NotificationState {
     /// Updates all problems. Returns the current conditions of each problem, the most severe first.
     fn update<'s>(&mut self, snapshot: &Snapshot<'s>) -> BTreeMap<String, Vec<&'s Condition>> {
         let mut current: BTreeMap<String, Vec<&Condition>> = BTreeMap::new();
+        let earlier_keys = self.earlier_keys();
         for condition in &snapshot.conditions {
-            let key = self.problem_key(condition);
-            self.problems.entry(key.clone()).or_default().identify(condition);
+            let id = condition.id();
+            let key = id.key();
+            let earlier = earlier_keys.iter().filter(|(other, _)| other.key() == key);
+            let key = earlier.max_by_key(|(other, _)| *other == id).map_or(key.clone(), |(_, key)| key.clone());
+            self.problems.entry(key.clone()).or_default();
             current.entry(key).or_default().push(condition);
         }
         for (key, problem) in &mut self.problems {
-            problem.update(key, current.entry(key.clone()).or_default(), snapshot);
+            problem.update(current.entry(key.clone()).or_default(), snapshot);
         }
         self.problems.retain(|_, problem| !problem.is_empty());
         current
     }
 
-    /// Returns the key of the problem that a condition belongs to.
-    ///
-    /// A problem keeps the key that it began with, although that may list daemons. A condition without a problem takes
-    /// over any problem that is published under its key, because a receiver could not tell the two apart.
-    fn problem_key(&self, condition: &Condition) -> String {
-        let key = notification_key(condition);
-        let id = condition.id();
-        let is_same = |problem: &Problem| {
-            // A release without codes has left only the summary, from which it would have derived the current key.
-            let has_same_summary = || without_codes::summary_has_key(&problem.what, &key);
-            problem.is_active()
-                && (problem.id.as_ref() == Some(&id) || (problem.code() == Unclassified::CODE && has_same_summary()))
-        };
-        let has_own_problem = |problem: &Problem| is_same(problem) || (problem.is_active() && problem.id.is_none());
-        if self.problems.get(&key).is_some_and(has_own_problem) {
-            return key;
-        }
-        let existing = self.problems.iter().find(|(_, problem)| is_same(problem));
-        existing.map_or(key, |(existing, _)| existing.clone())
+    /// Returns the open problems that maestro 0.10.0 or earlier has stored, each with its key. They keep it until they
+    /// end, so that a receiver finds its ticket.
+    fn earlier_keys(&self) -> Vec<(ConditionId, String)> {
+        let earlier = self.problems.iter().filter(|(key, problem)| problem.is_active() && problem.id.key() != **key);
+        earlier.map(|(key, problem)| (problem.id.clone(), key.clone())).collect()
     }
 }

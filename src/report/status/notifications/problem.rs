@@ -3,15 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
 use super::notification::{Notification, Transition};
 use super::problem_state::{self, ProblemState};
 use super::snapshot::Snapshot;
 use crate::report::catalog::detection;
-use crate::report::catalog::instances::Unclassified;
-use crate::report::compatibility::without_codes;
-use crate::report::{Code, Condition, ConditionId, MessageTemplate, Severity, utc};
+use crate::report::{Condition, ConditionId, MessageTemplate, Severity, utc};
 use crate::util::time::millis;
 use crate::util::words::{NAMES_WIDTH, truncated_hostlist};
 use crate::util::{ExponentialBackoff, Name, NameSet, printable};
@@ -25,9 +24,8 @@ const REDISCOVERY_TIMEOUT_MS: u64 = 90_000;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Problem {
-    /// `None` if a release without codes has stored the problem, and it has not been seen since.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) id: Option<ConditionId>,
+    #[serde(default)]
+    pub(super) id: ConditionId,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     group: Option<Name>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -45,7 +43,7 @@ pub(super) struct Problem {
     began_ms: Option<u64>,
     /// The texts of the condition, which are needed after it has ended.
     phrase: Option<Box<MessageTemplate>>,
-    pub(super) what: String,
+    what: String,
     #[serde(default, skip_serializing_if = "String::is_empty")]
     resolution: String,
     /// The state of the problem on each daemon. A problem that affects no particular daemon has one entry with an empty
@@ -78,17 +76,8 @@ impl Problem {
         self.cases.is_empty() || self.cases.values().any(|case| case.is_notified || case.recovered_ms.is_none())
     }
 
-    /// Sets the ID, so that further conditions with the same ID join this problem.
-    pub(super) fn identify(&mut self, condition: &Condition) {
-        self.id.get_or_insert_with(|| condition.id());
-    }
-
-    pub(super) fn code(&self) -> Code {
-        self.id.as_ref().map_or(Unclassified::CODE, |id| id.code.clone())
-    }
-
     /// Updates the state of each daemon from the current conditions of this problem.
-    pub(super) fn update(&mut self, key: &str, conditions: &[&Condition], snapshot: &Snapshot<'_>) {
+    pub(super) fn update(&mut self, conditions: &[&Condition], snapshot: &Snapshot<'_>) {
         let now_ms = snapshot.now_ms;
         if let Some(worst) = conditions.first() {
             self.describe(worst);
@@ -105,12 +94,7 @@ impl Problem {
             }
             case.awaited_until_ms = Some(0);
         }
-        let id = self.id.clone().unwrap_or_default();
-        let is_found_periodically = if self.code() == Unclassified::CODE {
-            without_codes::is_found_periodically(key)
-        } else {
-            detection::is_found_periodically(&id.code)
-        };
+        let is_found_periodically = detection::is_found_periodically(&self.id.code);
         self.cases.retain(|name, case| {
             if affected.contains_key(name) {
                 return true;
@@ -118,7 +102,7 @@ impl Problem {
             if !case.is_notified {
                 return case.record_recovery(now_ms);
             }
-            let is_confirmed = snapshot.confirms_recovery(&id, self.aggregator.as_ref(), name);
+            let is_confirmed = snapshot.confirms_recovery(&self.id, self.aggregator.as_ref(), name);
             if !is_confirmed || case.awaited_until_ms.is_none() {
                 case.awaited_until_ms = Some(if is_found_periodically { now_ms + REDISCOVERY_TIMEOUT_MS } else { 0 });
             }
@@ -149,10 +133,10 @@ impl Problem {
     /// Copies the identity and the texts of the problem's most severe condition.
     fn describe(&mut self, condition: &Condition) {
         let is_notified = self.cases.get(&unnamed_case_key()).is_some_and(|case| case.is_notified);
-        if is_notified && ![Unclassified::CODE, condition.code.clone()].contains(&self.code()) {
+        if is_notified && condition.code != self.id.code {
             self.is_replaced = true;
         }
-        self.id = Some(condition.id());
+        self.id = condition.id();
         self.group.clone_from(&condition.group);
         self.aggregator.clone_from(&condition.aggregator);
         self.phrase.clone_from(&condition.phrase);
@@ -269,7 +253,7 @@ impl Problem {
         let names = if is_in_text { NameSet::default() } else { without_unnamed_case(listed) };
         Notification {
             event,
-            code: self.code(),
+            code: self.id.code.clone(),
             severity: self.severity,
             what: printable(&self.summary(event, &changes)).into_owned(),
             advice: printable(&advice).into_owned(),
@@ -351,7 +335,7 @@ fn advice(conditions: &[&Condition], daemons: &NameSet) -> String {
     match &by_reason[..] {
         [] => conditions.first().map(|worst| worst.advice.clone()).unwrap_or_default(),
         [(_, advice)] => (*advice).to_owned(),
-        all => all.iter().map(|(names, advice)| format!("{}: {advice}", list(names))).collect::<Vec<_>>().join(" "),
+        all => all.iter().map(|(names, advice)| format!("{}: {advice}", list(names))).join(" "),
     }
 }
 

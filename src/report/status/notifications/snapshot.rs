@@ -9,7 +9,6 @@ use crate::report::catalog::instances::InstanceUnreachable;
 use crate::report::catalog::notifier::NotificationFailed;
 use crate::report::catalog::plugins::{PluginBlocked, PluginHung, PluginNoSamples, PluginStopped};
 use crate::report::catalog::storage::SUSPECT_SUFFIX;
-use crate::report::compatibility::without_codes;
 use crate::report::status::{DaemonState, Status};
 use crate::report::{Condition, ConditionId};
 use crate::util::{Name, NameSet};
@@ -41,9 +40,7 @@ impl<'s> Snapshot<'s> {
     pub fn of(status: &'s Status) -> Snapshot<'s> {
         // A pause is planned, and a failing notifier cannot report itself.
         let is_notified = |condition: &&Condition| {
-            condition.is_warning()
-                && ![ClusterPaused::CODE, NotificationFailed::CODE].contains(&condition.code)
-                && !without_codes::is_notifier_failure(condition)
+            condition.is_warning() && ![ClusterPaused::CODE, NotificationFailed::CODE].contains(&condition.code)
         };
         let conditions: Vec<&Condition> = status.assessment.conditions.iter().filter(is_notified).collect();
         let plugin_faults = [PluginStopped::CODE, PluginHung::CODE, PluginBlocked::CODE, PluginNoSamples::CODE];

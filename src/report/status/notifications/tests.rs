@@ -5,12 +5,12 @@ use serde_json::json;
 use super::Transition::{Begins, Changes, Ends};
 use super::*;
 use crate::report::Impact;
-use crate::report::catalog::collection::{CollectionObstacle, ProducersNotCollected};
+use crate::report::catalog::collection::{CollectionObstacle, DataPathBlocked, ProducersNotCollected};
 use crate::report::catalog::configuration::{FileInvalid, FileUnreadable};
 use crate::report::catalog::daemon_settings::CommandRejected;
 use crate::report::catalog::daemons::SamplerDown;
 use crate::report::catalog::host::{DiskFull, DiskNearlyFull};
-use crate::report::catalog::instances::{InstanceUnreachable, Unclassified};
+use crate::report::catalog::instances::InstanceUnreachable;
 use crate::report::catalog::metric_sets::AffectedSets;
 use crate::report::catalog::plugins::PluginStopped;
 use crate::report::catalog::storage::{NotWriting, StoreNotWriting, StoreSite};
@@ -147,7 +147,7 @@ fn each_failure_and_each_recovery_is_notified_once_by_name() {
     site.expect(&[(Changes, "", "n[2-3]")]);
     site.set_down("");
     let ended = site.expect(&[(Ends, "n1", "")]);
-    assert_eq!((&ended[0].code, ended[0].key.as_str()), (&SamplerDown::CODE, "samplers"));
+    assert_eq!((&ended[0].code, ended[0].key.as_str()), (&SamplerDown::CODE, "SAMPLER_DOWN"));
 }
 
 #[test]
@@ -351,7 +351,7 @@ fn problem_keeps_its_key_when_it_spreads() {
         site.restart();
         keys.push(site.expect(&[expected]).remove(0).key);
     }
-    assert_eq!(keys, ["found plugin meminfo has stopped on n1"; 3]);
+    assert_eq!(keys, ["PLUGIN_STOPPED meminfo"; 3]);
 }
 
 #[test]
@@ -504,21 +504,29 @@ const STORED_WITHOUT_CODES: &str = r#"{"matters":{
         "cases":[[{"since_ms":70000,"seen_ms":71000,"is_told":true,"over_ms":null,"ends":0},[""]]]}}}"#;
 
 #[test]
-fn upgrade_repeats_no_open_problem_and_ends_each() {
+fn problem_that_was_stored_without_a_code_is_notified_once_more() {
     let mut site = Site { state: serde_json::from_str(STORED_WITHOUT_CODES).unwrap(), ..Site::new() };
-    site.conditions = vec![plugin_stopped("n[1-2]"), down(names("n9"), "refused", 0)];
-    site.expect(&[]);
-    site.conditions.clear();
-    let ended = site.expect(&[(Ends, "n[1-2]", ""), (Ends, "n9", "")]);
-    assert_eq!(ended[0].key, "found plugin meminfo has stopped on n1");
-    assert_eq!((&ended[1].code, ended[1].since.as_deref()), (&SamplerDown::CODE, Some("1970-01-01T00:01:00Z")));
+    site.conditions = vec![plugin_stopped("n[1-2]")];
+    site.expect(&[(Begins, "n[1-2]", "")]);
 }
 
 #[test]
-fn problem_that_cleared_during_an_upgrade_ends() {
-    let mut site = Site { state: serde_json::from_str(STORED_WITHOUT_CODES).unwrap(), ..Site::new() };
-    let ended = site.expect(&[(Ends, "n9", ""), (Ends, "", "")]);
-    assert_eq!(ended[1].code, Unclassified::CODE);
+fn open_problems_of_0_10_0_keep_their_keys_until_they_end() {
+    let keys: BTreeMap<String, String> =
+        serde_json::from_str(include_str!("../../../../tests/fixtures/releases/0.10.0/etcd.json")).unwrap();
+    let state = serde_json::from_str(&keys["/maestro/cluster/told/people"]).unwrap();
+    let mut site = Site { state, now_s: 1_799_085_741, ..Site::new() };
+    let (group, aggregator) = ("agg-[1-4]".into(), "agg-1".into());
+    let blocked = Condition::from(DataPathBlocked { group, aggregator, peers: names("top"), is_stalled: false });
+    let mut keys_for = |conditions: &[Condition]| {
+        site.conditions = conditions.to_vec();
+        site.restart();
+        let delivered = site.run(600).into_iter().filter(|notification| notification.code == DataPathBlocked::CODE);
+        Vec::from_iter(delivered.map(|notification| (notification.event, notification.key)))
+    };
+    assert_eq!(keys_for(std::slice::from_ref(&blocked)), []);
+    assert_eq!(keys_for(&[]), [(Ends, "found DATA_PATH_BLOCKED agg-1".to_owned())]);
+    assert_eq!(keys_for(&[blocked]), [(Begins, "DATA_PATH_BLOCKED agg-1".to_owned())]);
 }
 
 #[test]
@@ -527,7 +535,7 @@ fn notification_has_the_documented_json() {
     let mut site = Site { conditions: vec![condition.clone()], ..Site::new() };
     let expected = json!([{
         "event": "begins", "code": "SAMPLER_DOWN", "tone": "warning", "what": condition.what, "doing": condition.advice,
-        "since": "1970-01-01T00:00:01Z", "names": "node-[1-2]", "count": 2, "over": "", "key": "samplers",
+        "since": "1970-01-01T00:00:01Z", "names": "node-[1-2]", "count": 2, "over": "", "key": "SAMPLER_DOWN",
     }]);
     assert_eq!(serde_json::to_value(site.run(60)).unwrap(), expected);
 }

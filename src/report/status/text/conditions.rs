@@ -16,12 +16,6 @@ const INDENT: usize = 4;
 pub(super) fn condition_lines(status: &Status, verdict: Verdict, width: Option<usize>) -> Vec<String> {
     let mut text = ConditionWriter { lines: Vec::new(), now_ms: status.at_ms, verdict, width };
     let conditions = &status.assessment.conditions;
-    // A maestro of a release without codes sends no summaries.
-    if status.assessment.by_code.is_empty() {
-        for condition in conditions {
-            text.push_condition(condition);
-        }
-    }
     for summary in &status.assessment.by_code {
         let members: Vec<&Condition> = conditions.iter().filter(|condition| condition.code == summary.code).collect();
         match members[..] {
@@ -29,7 +23,7 @@ pub(super) fn condition_lines(status: &Status, verdict: Verdict, width: Option<u
             _ => text.push_code_summary(summary, &members),
         }
     }
-    if conditions.iter().any(|condition| condition.is_warning() && !condition.code.is_empty()) {
+    if conditions.iter().any(Condition::is_warning) {
         text.lines.push("For details about a code, run `maestro_ctrl explain CODE`.".to_owned());
     }
     text.lines
@@ -138,6 +132,5 @@ fn with_remarks<const N: usize>(what: &str, remarks: [Option<String>; N]) -> Str
 }
 
 fn heading(severity: Severity, what: &str, code: &Code) -> String {
-    let prefix = severity.prefix();
-    if code.is_empty() { format!("{prefix}{what}") } else { format!("{prefix}{what} [{code}]") }
+    format!("{}{what} [{code}]", severity.prefix())
 }

@@ -3,7 +3,6 @@
 use super::conditions::condition_lines;
 use super::name_lists::{NameLists, room};
 use super::table::table;
-use crate::report::status::assessment::lost_producers;
 use crate::report::status::{Aggregator, DaemonState, Maestro, Status, Verdict};
 use crate::util::words::{age, compact_hostlist, format_elapsed, pluralize, rate, truncated_hostlist, wrap};
 use crate::util::{NameSet, printable};
@@ -52,12 +51,9 @@ pub(crate) fn wrap_below_first_line(text: &str, width: Option<usize>) -> String 
 
 /// Returns the first line, which is the output of a monitoring check: the overall result and the uncollected producers.
 fn headline(status: &Status, verdict: Verdict) -> String {
-    let status = &*status.with_exemptions_applied();
-    // Earlier releases send only the names of the producers.
-    let missing =
-        if status.assessment.missing.is_empty() { lost_producers(status) } else { status.assessment.missing.clone() };
+    let missing = &status.assessment.missing;
     let detail = match &status.configuration.problem {
-        _ if !missing.is_empty() => format!(". Missing: {}", truncated_hostlist(&missing, Some(HEADLINE_NAMES_WIDTH))),
+        _ if !missing.is_empty() => format!(". Missing: {}", truncated_hostlist(missing, Some(HEADLINE_NAMES_WIDTH))),
         Some(problem) if status.groups.is_empty() => format!(": {problem}"),
         _ => String::new(),
     };
@@ -412,7 +408,7 @@ mod tests {
         for number in 1..=7 {
             let daemons = names("orion", 1_000 * number..=1_000 * number + 1);
             status.samplers.down.push(Down {
-                reason: format!("error {number}").into(),
+                reason: format!("error {number}").as_str().into(),
                 since_ms: 1_000,
                 is_older: false,
                 daemons,

@@ -1,5 +1,7 @@
 //! Tables with aligned columns.
 
+use itertools::Itertools;
+
 /// Renders rows with aligned columns. The columns listed in `right` are right-aligned. A row with one cell is a
 /// heading, and may be wider than its column.
 pub(crate) fn table(rows: &[Vec<String>], right: &[usize]) -> String {
@@ -10,11 +12,11 @@ pub(crate) fn table(rows: &[Vec<String>], right: &[usize]) -> String {
     };
     let widths: Vec<usize> = (0..columns).map(width).collect();
     let line = |row: &Vec<String>| {
-        let cells = row.iter().zip(&widths).enumerate().map(|(column, (cell, width))| {
+        let mut cells = row.iter().zip(&widths).enumerate().map(|(column, (cell, width))| {
             let width = *width;
             if right.contains(&column) { format!("{cell:>width$}") } else { format!("{cell:<width$}") }
         });
-        cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
+        cells.join("  ").trim_end().to_owned()
     };
-    rows.iter().map(line).collect::<Vec<_>>().join("\n")
+    rows.iter().map(line).join("\n")
 }

@@ -18,7 +18,7 @@ const RETRY_US: u64 = 200 * MS_US;
 
 #[derive(Debug, Default)]
 pub(crate) struct FakeEtcd {
-    /// Large reports are published without their metric sets, as release 0.5.0 does.
+    /// Large reports are published without their metric sets, as if they exceeded the limit even when packed.
     pub(crate) drops_packed_reports: bool,
     /// The names of the configured instances, in order; instances are numbered from 1.
     pub(crate) names: Vec<Name>,

@@ -1,30 +1,27 @@
-//! Remembers the producers that each aggregator has failed to deliver, and when it may try again ([`super::trials`]).
+//! Remembers the producers that each aggregator has failed to deliver, and when it may try again.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
-use super::paths::{self, ADVERTISEMENT_TIME, Passage, blocked_collector};
+use super::RETRY_PAUSE;
+use crate::controller::group::blocked_paths::paths::{self, ADVERTISEMENT_TIME, Passage, blocked_collector};
 use crate::controller::group::plan::PlanContext;
 use crate::util::{MonoTime, Name};
-
-/// The pause between two attempts to give an aggregator its producers back.
-pub(super) const TRIAL_PAUSE: Duration = Duration::from_secs(300);
 
 #[derive(Debug, Default)]
 pub(in crate::controller::group) struct Detours {
     /// The detour around each aggregator that has one.
     current: BTreeMap<Name, Detour>,
-    /// The aggregators whose previous detour has ended less than [`TRIAL_PAUSE`] ago, and when it did.
+    /// The aggregators whose previous detour has ended less than [`RETRY_PAUSE`] ago, and when it did.
     ended_at: BTreeMap<Name, MonoTime>,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Detour {
+pub(in crate::controller::group) struct Detour {
     /// The producers that the aggregator has failed to deliver, each with the neighbor that it could not reach.
-    pub(super) peers: BTreeMap<Name, Name>,
+    pub(in crate::controller::group) peers: BTreeMap<Name, Name>,
     /// Those of them whose daemon may only have been off, until a trial fails too.
-    pub(super) unproven: BTreeSet<Name>,
-    pub(super) trial_at: MonoTime,
+    pub(in crate::controller::group) unproven: BTreeSet<Name>,
+    pub(in crate::controller::group) trial_at: MonoTime,
     downstream: Downstream,
 }
 
@@ -43,11 +40,11 @@ enum Downstream {
 
 impl Detour {
     /// Returns the neighbors that the aggregator is known not to reach.
-    pub(super) fn proven_peers(&self) -> impl Iterator<Item = &Name> {
+    pub(in crate::controller::group) fn proven_peers(&self) -> impl Iterator<Item = &Name> {
         self.peers.iter().filter(|(producer, _)| !self.unproven.contains(*producer)).map(|(_, peer)| peer)
     }
 
-    pub(super) fn is_proven(&self) -> bool {
+    pub(in crate::controller::group) fn is_proven(&self) -> bool {
         self.proven_peers().next().is_some()
     }
 
@@ -61,7 +58,13 @@ impl Detour {
 
 impl Detours {
     /// Records that an aggregator has failed to deliver a producer which another one delivers.
-    pub(super) fn add(&mut self, aggregator: &Name, producer: &Name, peer: &Name, trial_at: MonoTime) {
+    pub(in crate::controller::group) fn add(
+        &mut self,
+        aggregator: &Name,
+        producer: &Name,
+        peer: &Name,
+        trial_at: MonoTime,
+    ) {
         let detour = self.current.entry(aggregator.clone()).or_default();
         if detour.peers.insert(producer.clone(), peer.clone()).is_none() {
             detour.pause_until(trial_at);
@@ -69,7 +72,13 @@ impl Detours {
     }
 
     /// Like [`Self::add`], for a daemon that may have booted just in time for its substitute. The trial is due at once.
-    pub(super) fn add_unproven(&mut self, aggregator: &Name, producer: &Name, peer: &Name, now: MonoTime) {
+    pub(in crate::controller::group) fn add_unproven(
+        &mut self,
+        aggregator: &Name,
+        producer: &Name,
+        peer: &Name,
+        now: MonoTime,
+    ) {
         let detour = self.current.entry(aggregator.clone()).or_default();
         if !detour.peers.contains_key(producer) {
             detour.unproven.insert(producer.clone());
@@ -93,30 +102,35 @@ impl Detours {
         let detour = self.current.entry(aggregator.clone()).or_default();
         detour.peers.insert(producer.clone(), peer);
         detour.unproven.remove(producer);
-        detour.pause_until(context.now.mono + TRIAL_PAUSE);
+        detour.pause_until(context.now.mono + RETRY_PAUSE);
         true
     }
 
     /// Postpones a trial that has become due, because the aggregator has just had its turn.
-    pub(super) fn on_failed_turn(&mut self, aggregator: &Name, producer: &Name, now: MonoTime) {
+    pub(in crate::controller::group) fn on_failed_turn(&mut self, aggregator: &Name, producer: &Name, now: MonoTime) {
         if let Some(detour) = self
             .current
             .get_mut(aggregator)
             .filter(|detour| detour.trial_at <= now && detour.peers.contains_key(producer))
         {
-            detour.pause_until(now + TRIAL_PAUSE);
+            detour.pause_until(now + RETRY_PAUSE);
         }
     }
 
-    pub(super) fn known_cuts(&self, context: PlanContext<'_>) -> KnownCuts<'_> {
+    /// Returns the bypassed members that deliver nothing at all.
+    pub(super) fn cut_off(&self, context: PlanContext<'_>) -> BTreeSet<&Name> {
         let passes_nothing =
             |name: &&Name| paths::delivering(context, name).next().is_none() || paths::is_isolated(context, name);
-        KnownCuts { detours: self, cut_off: self.current.keys().filter(passes_nothing).collect() }
+        self.current.keys().filter(passes_nothing).collect()
     }
 
     /// Keeps the entries for which `keep(aggregator, producer, peer, time of the next trial)` holds.
-    pub(super) fn retain(&mut self, now: MonoTime, keep: impl Fn(&Name, &Name, &Name, MonoTime) -> bool) {
-        self.ended_at.retain(|_, time| now < *time + TRIAL_PAUSE);
+    pub(in crate::controller::group) fn retain(
+        &mut self,
+        now: MonoTime,
+        keep: impl Fn(&Name, &Name, &Name, MonoTime) -> bool,
+    ) {
+        self.ended_at.retain(|_, time| now < *time + RETRY_PAUSE);
         self.current.retain(|aggregator, detour| {
             detour.peers.retain(|producer, peer| keep(aggregator, producer, peer, detour.trial_at));
             detour.unproven.retain(|producer| detour.peers.contains_key(producer));
@@ -130,7 +144,7 @@ impl Detours {
     /// Ends the pause of each aggregator to which the downstream level can connect again. Returns whether there is one.
     ///
     /// The pause continues after a relapse, because each outage of a flapping link would cost samples.
-    pub(super) fn follow_isolation(&mut self, context: PlanContext<'_>) -> bool {
+    pub(in crate::controller::group) fn follow_isolation(&mut self, context: PlanContext<'_>) -> bool {
         let mut is_due = false;
         for (aggregator, detour) in &mut self.current {
             if paths::is_isolated(context, aggregator) {
@@ -176,12 +190,12 @@ impl Detours {
         if let Downstream::Renewed(time) = self.of(aggregator)?.downstream { Some(time) } else { None }
     }
 
-    pub(super) fn of(&self, aggregator: &Name) -> Option<&Detour> {
+    pub(in crate::controller::group) fn of(&self, aggregator: &Name) -> Option<&Detour> {
         self.current.get(aggregator)
     }
 
     /// Ends the pause of an aggregator that may have been repaired.
-    pub(in crate::controller::group) fn allow_trial(&mut self, aggregator: &Name, now: MonoTime) {
+    pub(super) fn allow_trial(&mut self, aggregator: &Name, now: MonoTime) {
         if let Some(detour) = self.current.get_mut(aggregator) {
             detour.trial_at = now;
         }
@@ -189,7 +203,7 @@ impl Detours {
 
     /// Returns the producers whose next trial is not due, or cannot begin because their daemons do not advertise to the
     /// aggregator.
-    pub(in crate::controller::group) fn pausing(&self, context: PlanContext<'_>) -> impl Iterator<Item = &Name> {
+    pub(super) fn pausing(&self, context: PlanContext<'_>) -> impl Iterator<Item = &Name> {
         let now = context.now.mono;
         self.current.iter().flat_map(move |(aggregator, detour)| {
             detour.peers.keys().filter(move |producer| {
@@ -203,24 +217,7 @@ impl Detours {
         self.current.contains_key(aggregator)
     }
 
-    pub(super) fn has_producer(&self, producer: &Name) -> bool {
+    pub(in crate::controller::group) fn has_producer(&self, producer: &Name) -> bool {
         self.current.values().any(|detour| detour.peers.contains_key(producer))
-    }
-}
-
-/// Answers which member is known not to deliver which producer.
-pub(super) struct KnownCuts<'a> {
-    detours: &'a Detours,
-    /// The bypassed members that deliver nothing at all.
-    pub(super) cut_off: BTreeSet<&'a Name>,
-}
-
-impl<'a> KnownCuts<'a> {
-    pub(super) fn detour_for(&self, member: &Name, producer: &Name) -> Option<&'a Detour> {
-        self.detours.of(member).filter(|detour| self.cut_off.contains(member) || detour.peers.contains_key(producer))
-    }
-
-    pub(super) fn separate(&self, member: &Name, producer: &Name) -> bool {
-        self.detour_for(member, producer).is_some()
     }
 }

@@ -1,16 +1,13 @@
-//! The reason why a daemon is down, and its published forms: `{"STAGE": "CAUSE"}` in etcd, and `STAGE: CAUSE` in the
-//! status.
+//! The reason why a daemon is down.
+//!
+//! Checkpoints and bulletins have it as `{"STAGE": "CAUSE"}`. The text of a cause is therefore a stored format, which is
+//! parsed where it is read. The words for operators are in the catalog.
 
-use std::cmp::Ordering;
 use std::fmt;
 use std::time::Duration;
 
 use humantime::{format_duration, parse_duration};
 use serde::{Deserialize, Serialize};
-
-const UNREACHABLE: &str = "cannot be reached: ";
-const CONNECTION_LOST: &str = "connection lost: ";
-const SILENT: &str = "does not answer: ";
 
 const HANDSHAKE_TIMEOUT: &str = "its ldmsd takes connections and answers nothing. Restart its service";
 const NO_ANSWER_OR_SAMPLES: &str = "no answer within 1s, and the level above gets no samples of it";
@@ -76,16 +73,6 @@ pub struct Rejection {
     pub plugin: String,
 }
 
-/// The `reason` of a daemon that is down, in the status.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "String", into = "String")]
-pub enum StatusReason {
-    /// Never [`DownReason::Refused`], which the status does not tell from [`DownReason::Unreachable`].
-    Typed(DownReason),
-    /// The reason has been put into words for operators.
-    Explained(String),
-}
-
 impl DownReason {
     pub(crate) fn no_answer_within(within: Duration) -> DownReason {
         DownReason::Silent(DownCause::NoAnswer { command: None, within })
@@ -103,6 +90,12 @@ impl DownReason {
     }
 }
 
+impl Rejection {
+    pub(crate) fn is_auth_mismatch(&self) -> bool {
+        self.reason.starts_with("Auth mismatch")
+    }
+}
+
 impl DownCause {
     /// Returns whether the host has accepted the connection, and the daemon has not responded on it.
     pub(crate) fn is_unanswered(&self) -> bool {
@@ -113,11 +106,11 @@ impl DownCause {
 impl fmt::Display for DownReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let stage = match self {
-            DownReason::Unreachable(_) | DownReason::Refused(_) => UNREACHABLE,
-            DownReason::ConnectionLost(_) => CONNECTION_LOST,
-            DownReason::Silent(_) => SILENT,
+            DownReason::Unreachable(_) | DownReason::Refused(_) => "cannot be reached",
+            DownReason::ConnectionLost(_) => "connection lost",
+            DownReason::Silent(_) => "does not answer",
         };
-        write!(f, "{stage}{}", self.cause())
+        write!(f, "{stage}: {}", self.cause())
     }
 }
 
@@ -199,65 +192,6 @@ fn read_known(cause: &str) -> Option<DownCause> {
     })
 }
 
-impl From<&DownReason> for StatusReason {
-    fn from(reason: &DownReason) -> StatusReason {
-        StatusReason::Typed(match reason.clone() {
-            DownReason::Refused(cause) => DownReason::Unreachable(cause),
-            other => other,
-        })
-    }
-}
-
-impl From<&str> for StatusReason {
-    fn from(published: &str) -> StatusReason {
-        let after = |stage: &str| published.strip_prefix(stage).map(|cause| DownCause::from(cause.to_owned()));
-        let reason = after(UNREACHABLE).map(DownReason::Unreachable);
-        let reason = reason.or_else(|| after(CONNECTION_LOST).map(DownReason::ConnectionLost));
-        let reason = reason.or_else(|| after(SILENT).map(DownReason::Silent));
-        reason.map_or_else(|| StatusReason::Explained(published.to_owned()), StatusReason::Typed)
-    }
-}
-
-impl From<String> for StatusReason {
-    fn from(published: String) -> StatusReason {
-        published.as_str().into()
-    }
-}
-
-impl From<StatusReason> for String {
-    fn from(reason: StatusReason) -> String {
-        reason.to_string()
-    }
-}
-
-impl fmt::Display for StatusReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            StatusReason::Typed(reason) => reason.fmt(f),
-            StatusReason::Explained(phrase) => f.write_str(phrase),
-        }
-    }
-}
-
-impl Default for StatusReason {
-    fn default() -> StatusReason {
-        StatusReason::Explained(String::new())
-    }
-}
-
-/// The status lists reasons in the order of their published forms.
-impl Ord for StatusReason {
-    fn cmp(&self, other: &StatusReason) -> Ordering {
-        if self == other { Ordering::Equal } else { self.to_string().cmp(&other.to_string()) }
-    }
-}
-
-impl PartialOrd for StatusReason {
-    fn partial_cmp(&self, other: &StatusReason) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -281,8 +215,7 @@ mod tests {
             DownCause::Rejected(Box::new(rejection)),
             DownCause::Other("munged is not running".into()),
         ] {
-            let reason = DownReason::Unreachable(cause);
-            assert_eq!(StatusReason::from(reason.to_string()), StatusReason::Typed(reason));
+            assert_eq!(DownCause::from(cause.to_string()), cause);
         }
     }
 
