@@ -88,7 +88,7 @@ pub(crate) use plugin_variables::outdated_variables;
 pub(crate) use plugins::DaemonPlugins;
 pub use plugins::{SamplerPlugin, samplers};
 pub(crate) use policies::{has_desired_attributes, is_narrowed};
-pub(crate) use producers::invalidate_message_subscriptions;
+pub(crate) use producers::{invalidate_message_subscriptions, needs_shorter_timer};
 pub(crate) use producers::to_delete as producers_to_delete;
 pub use producers::undeletable;
 pub(crate) use pruning::record_removed_objects;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::polling::scope_of_producers;
 use crate::agent::Scope;
-use crate::desired::{Change, DaemonConfig, Run, Subject};
+use crate::desired::{Change, DaemonConfig, Run, Subject, needs_shorter_timer};
 use crate::ldmsd::observation::ProducerState;
 use crate::ldmsd::{Observation, Verb};
 use crate::util::Name;
@@ -48,8 +48,9 @@ pub(super) fn read_back_scope(changes: &[Change], config: &DaemonConfig, observe
 /// Returns the producers that are about to be started. The change itself names them only in a regular expression.
 fn producers_to_start(config: &DaemonConfig, observed: &Observation) -> BTreeSet<Name> {
     let is_running = |name: &Name| {
-        let state = observed.producers.get(name).map(|producer| producer.state);
-        state.is_some_and(|state| !matches!(state, ProducerState::Stopped | ProducerState::Standby))
+        observed.producers.get(name).is_some_and(|found| {
+            !matches!(found.state, ProducerState::Stopped | ProducerState::Standby) && !needs_shorter_timer(config, found)
+        })
     };
     let configured = config.producers.iter().map(|(name, wanted)| (name, wanted.run));
     let advertised = config.advertised.iter().map(|(name, run)| (name, *run));

@@ -60,6 +60,11 @@ impl ObservedProducer {
         self.kind.starts_with("advertised")
     }
 
+    /// Returns whether the producer is advertised, and never connects by itself.
+    pub(crate) fn awaits_advertisements(&self) -> bool {
+        self.is_advertised() && self.kind != "advertised, active"
+    }
+
     /// Returns whether the producer is connected, has at least one set, and all its sets are ready to be updated.
     pub fn is_ready(&self) -> bool {
         self.state == ProducerState::Connected

@@ -6,7 +6,7 @@ use maestro::ha::Role;
 use maestro::ldmsd::observation::ProducerState;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::report::catalog::events::daemons::SamplesNotFetched;
-use maestro::simulation::daemon::LdmsVersion;
+use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use maestro::util::Name;
 
 use super::blocked_paths::{SITE, UNPLUGGED, warnings};
@@ -161,19 +161,24 @@ fn advertisers_that_are_down_leave_no_timer_that_can_delay_a_tick() {
 }
 
 #[test]
-fn advertised_producer_with_the_timer_of_ldmsd_is_restarted_only_while_its_node_is_down() {
+fn advertised_producer_whose_host_name_is_unknown_keeps_the_long_timer() {
     let (mut world, node) = (started_advertising(1), name("node-1"));
-    let (begin_us, producer) = (world.now_us(), world.producer_of("node-1"));
-    let start = Command::new(Verb::PrdcrStartRegex).with(Attribute::Regex, format!("^{producer}$"));
-    world.meddle(&name("agg-1"), &start.with(Attribute::Reconnect, i32::MAX));
-    world.run_for(60 * SECOND_US);
-    assert_eq!(sent(&world, begin_us, Verb::PrdcrStop), [].into());
+    let producer = world.producer_of("node-1");
+    let unknown_hosts = [producer.rsplit_once(':').unwrap().0.to_owned()].into();
+    let conditions = Conditions { unknown_hosts, ..Conditions::default() };
+    for aggregator in names("agg", MACHINE.aggregators) {
+        world.kill(&aggregator);
+        world.restart(&aggregator);
+        world.set_conditions(&aggregator, conditions.clone());
+    }
+    let timers_us = |world: &mut World| -> Vec<u64> {
+        world.run_for(60 * SECOND_US);
+        let all = names("agg", MACHINE.aggregators).into_iter().filter_map(|agg| world.producers_on(&agg).remove(&producer));
+        all.filter_map(|found| found.reconnect_us).collect()
+    };
+    assert!(timers_us(&mut world).into_iter().min().unwrap() > 600 * SECOND_US);
     world.kill(&node);
-    world.run_for(10 * SECOND_US);
-    assert_eq!(producer_timers_us(&mut world), [MACHINE.interval_us / 2]);
-    world.restart(&node);
-    world.run_for(30 * SECOND_US);
-    assert_eq!(world.samples_missing(world.now_us() - 20 * SECOND_US), [""; 0]);
+    assert!(timers_us(&mut world).into_iter().min().unwrap() > 600 * SECOND_US);
 }
 
 #[test]
