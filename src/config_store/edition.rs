@@ -26,7 +26,7 @@ pub struct Edition {
     pub is_present: bool,
     #[serde(flatten)]
     pub origin: Origin,
-    /// A short description of the changes.
+    /// The effects on the daemons, one on each line.
     pub summary: String,
     /// The number of etcd keys whose value changed.
     pub changed: usize,
@@ -50,12 +50,14 @@ pub struct Origin {
 }
 
 /// The [`Edition`] (saved configuration version) that a load creates, before it has a number.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct EditionDraft<'a> {
     pub origin: Origin,
     /// The text of the YAML file.
     pub yaml: &'a str,
     pub cluster: &'a Cluster,
+    /// Describes the change from the given configuration.
+    pub summarize: &'a (dyn Fn(&Cluster) -> String + Sync),
 }
 
 /// Returns the number of the oldest [`Edition`] to keep. `editions` must be sorted newest first.

@@ -31,10 +31,12 @@ pub enum StateKind {
     EventLog,
     /// The notifications that were sent through `--notify`.
     Told,
+    /// The pages of the record of gaps.
+    Gaps,
 }
 
 impl StateKind {
-    pub(crate) const ALL: [StateKind; 8] = [
+    pub(crate) const ALL: [StateKind; 9] = [
         StateKind::Daemons,
         StateKind::Producers,
         StateKind::Configuration,
@@ -43,6 +45,7 @@ impl StateKind {
         StateKind::Commands,
         StateKind::EventLog,
         StateKind::Told,
+        StateKind::Gaps,
     ];
 
     /// Returns the etcd key segment for this category of state.
@@ -56,6 +59,7 @@ impl StateKind {
             StateKind::Commands => "commands",
             StateKind::EventLog => "events",
             StateKind::Told => "told",
+            StateKind::Gaps => "gaps",
         }
     }
 }

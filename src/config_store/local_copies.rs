@@ -24,6 +24,8 @@ const COPY_EXTENSION: &str = "json";
 const CHECKPOINT_EXTENSION: &str = "checkpoint";
 /// The extension of the files with the events of clusters without etcd.
 const EVENTS_EXTENSION: &str = "events";
+/// The extension of the directories with the record of gaps of clusters without etcd.
+const GAPS_EXTENSION: &str = "gaps";
 const DAMAGED_CHECKPOINT_EXTENSION: &str = "damaged";
 
 /// The extension of the files that list the etcd endpoints of a cluster. Earlier releases did not write these files.
@@ -184,6 +186,10 @@ impl LocalCopies {
 
     pub(crate) fn events_path(&self, cluster: &str) -> PathBuf {
         self.path(cluster, EVENTS_EXTENSION)
+    }
+
+    pub(crate) fn gaps_path(&self, cluster: &str) -> PathBuf {
+        self.path(cluster, GAPS_EXTENSION)
     }
 
     pub(crate) fn has_checkpoint(&self, cluster: &str) -> bool {

@@ -13,6 +13,7 @@ use super::cache::Freshness;
 use super::control_loop::{ControlLoopUnavailable, Overview};
 use super::{FRESH_HEADER, client};
 use crate::placement::PlacementInput;
+use crate::report::completeness::Pages;
 use crate::report::status::{PeerStatus, Status};
 use crate::util::Name;
 
@@ -61,6 +62,11 @@ pub(super) async fn merged_placement_inputs(
     }
     let missing = missing.into_iter().join(" and ");
     Err(format!("no responding maestro instance manages {missing}{}. Check `maestro_ctrl status`", reasons.concat()))
+}
+
+/// Returns the pages of the record of gaps that the other instances may not have stored yet, as far as they respond.
+pub(super) async fn unstored_pages(overview: &Overview) -> impl Iterator<Item = Pages> + use<> {
+    query_all(overview, "/report", Freshness::Cached).await.into_iter().filter_map(|(_, pages)| pages.ok())
 }
 
 /// Queries all other instances concurrently for their own data.

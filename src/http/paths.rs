@@ -22,18 +22,24 @@ use tokio::time::Instant;
 use super::cache::{Freshness, TtlCache};
 use super::control_loop::{ControlLoop, ControlLoopUnavailable, ControlQuery, Overview};
 use super::host::AllowedHosts;
-use super::other_instances::{OWN_DATA_QUERY, merged_placement_inputs, merged_status};
+use super::other_instances::{OWN_DATA_QUERY, merged_placement_inputs, merged_status, unstored_pages};
 use super::{
     CLUSTER_HEADER, ConfigSource, FRESH_HEADER, Identity, Metrics, WAITING_HEADER, host, page, relay, resolve_addresses,
 };
-use crate::config::model::{Cluster, Relations, UnknownNames};
+use crate::config::model::{Cluster, Relations, UnknownNames, search_daemons};
+use crate::config_store::GapRecord;
+use crate::report::completeness::Completeness;
 use crate::report::status::text::overview;
 use crate::report::status::{NodeFilter, Status, alike, daemon_details};
-use crate::report::{Code, EventFilter, EventRecorder, select};
+use crate::report::{Code, EventFilter, EventRecorder, now_ms, select};
 
 /// The response to an unknown path or an unsupported method.
 const USAGE: &str = "maestro serves only GET requests for these paths: / /livez /readyz /metrics /status /nodes?name=NAME \
-                     /story?name=NAME /events?since_s=3600&name=NAME&code=CODE /placement /identity\n";
+                     /story?name=NAME /events?since_s=3600&name=NAME&code=CODE \
+                     /report?since_s=86400&until_s=0&name=NAME /placement /identity\n";
+
+/// The period of `/report` without `since_s`: a week.
+const DEFAULT_REPORT_S: u64 = 7 * 86_400;
 
 /// The data sources and caches that all handlers share.
 struct Sources {
@@ -41,6 +47,7 @@ struct Sources {
     control_loop: ControlLoop,
     metrics: Metrics,
     recorder: EventRecorder,
+    gap_record: Arc<GapRecord>,
     /// The status of this instance alone, as JSON.
     own_json: TtlCache<Bytes>,
     /// The status merged from all instances.
@@ -74,12 +81,14 @@ pub(super) fn router(
     queries: mpsc::Sender<ControlQuery>,
     metrics: Metrics,
     recorder: EventRecorder,
+    gap_record: Arc<GapRecord>,
 ) -> Router {
     let sources = Arc::new(Sources {
         config,
         control_loop: ControlLoop::new(queries),
         metrics,
         recorder,
+        gap_record,
         own_json: TtlCache::default(),
         merged: TtlCache::default(),
         merged_json: TtlCache::default(),
@@ -91,6 +100,7 @@ pub(super) fn router(
         .route("/nodes", get(nodes))
         .route("/story", get(story))
         .route("/events", get(events))
+        .route("/report", get(report))
         .route("/placement", get(placement))
         .route_layer(from_fn_with_state(Arc::clone(&sources), relay_if_spare))
         .route("/", get(index))
@@ -229,7 +239,9 @@ async fn resolve_names(names: Option<String>, cluster: &Cluster) -> Option<Strin
 
 #[derive(Deserialize)]
 struct DaemonDetailQuery {
-    name: String,
+    name: Option<String>,
+    /// Like `name`, but tolerates unknown names, and accepts a part of a name.
+    search: Option<String>,
 }
 
 /// Serves `/story`: the detailed status of the daemons that `name` selects.
@@ -239,8 +251,14 @@ async fn story(
 ) -> Result<Response, ControlLoopUnavailable> {
     let (overview, status) = sources.cluster_status().await?;
     let cluster = cluster_in_effect(&overview, &status);
-    let name = resolve_addresses(query.name, &cluster).await;
-    let search = move |relations: &mut RelationsCache| daemon_details(&cluster, relations.of(&cluster), &status, &name);
+    let is_search = query.name.is_none();
+    let Some(name) = resolve_names(query.name.or(query.search), &cluster).await else {
+        return Ok(error_response(StatusCode::BAD_REQUEST, &"/story needs name=HOSTLIST"));
+    };
+    let search = move |relations: &mut RelationsCache| {
+        let name = if is_search { search_daemons(&cluster, &name).unwrap_or(name) } else { name };
+        daemon_details(&cluster, relations.of(&cluster), &status, &name)
+    };
     json_or_error(&overview, sources.search(search).await?, StatusCode::NOT_FOUND).await
 }
 
@@ -287,6 +305,50 @@ async fn events(State(sources): Shared, Query(query): Query<EventsQuery>) -> Res
         Ok::<_, UnknownNames>(events)
     };
     json_or_error(&overview, sources.search(search).await?, StatusCode::NOT_FOUND).await
+}
+
+/// Serves how complete the data of a period is. `name` may be repeated. With `?own`, serves the pages of the record that
+/// only this instance may have.
+async fn report(
+    State(sources): Shared,
+    Query(query): Query<Vec<(String, String)>>,
+) -> Result<Response, ControlLoopUnavailable> {
+    let overview = sources.control_loop.overview().await?;
+    let own = sources.gap_record.journal().pages();
+    let (mut since_s, mut until_s, mut hostlists) = (DEFAULT_REPORT_S, 0, Vec::new());
+    for (key, value) in query {
+        match (key.as_str(), value.parse()) {
+            (OWN_DATA_QUERY, _) => return json_or_error(&overview, Ok::<_, String>(own), StatusCode::OK).await,
+            ("name", _) => hostlists.push(resolve_addresses(value, &overview.cluster).await),
+            ("since_s", Ok(seconds)) => since_s = seconds,
+            ("until_s", Ok(seconds)) => until_s = seconds,
+            _ => {
+                return Ok(error_response(
+                    StatusCode::BAD_REQUEST,
+                    &"/report takes name=HOSTLIST, since_s=SECONDS and until_s=SECONDS",
+                ));
+            }
+        }
+    }
+    if since_s <= until_s {
+        return Ok(error_response(StatusCode::BAD_REQUEST, &"the period must begin before it ends"));
+    }
+    // The instances come first, because each forgets a finished page once it is stored.
+    let unstored = unstored_pages(&overview).await;
+    let mut pages = match sources.gap_record.read_stored().await {
+        Ok(pages) => pages,
+        Err(error) => {
+            return Ok(error_response(
+                StatusCode::SERVICE_UNAVAILABLE,
+                &format!("cannot read the record of gaps: {error:#}"),
+            ));
+        }
+    };
+    pages.extend(unstored.flatten().chain(own));
+    let [from_ms, until_ms] = [since_s, until_s].map(|ago_s: u64| now_ms().saturating_sub(ago_s.saturating_mul(1_000)));
+    let cluster = Arc::clone(&overview.cluster);
+    let summing = move |_: &mut RelationsCache| Completeness::of(&pages, &cluster, &hostlists, from_ms..until_ms);
+    json_or_error(&overview, sources.search(summing).await?, StatusCode::NOT_FOUND).await
 }
 
 impl Sources {

@@ -1,6 +1,7 @@
 //! Starts the HTTP server, and passes its queries on to the control loop.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
@@ -11,6 +12,7 @@ use tokio::time::sleep;
 use super::connections::serve;
 use super::control_loop::{ControlLoop, ControlQuery, Overview};
 use super::{ConfigSource, Metrics, paths};
+use crate::config_store::GapRecord;
 use crate::report::EventRecorder;
 use crate::report::catalog::events::service::HttpListening;
 use crate::report::catalog::host::{ListenFailed, ListenLoopbackOnly};
@@ -30,6 +32,7 @@ pub struct HttpServer {
     /// Its sender is dropped after the first attempt to bind, or at once if there is no address.
     until_bind_attempted: watch::Receiver<()>,
     metrics: Metrics,
+    gap_record: Arc<GapRecord>,
     /// Dropping the set aborts the tasks.
     _tasks: JoinSet<()>,
 }
@@ -46,14 +49,14 @@ impl HttpServer {
         recorder: EventRecorder,
     ) -> HttpServer {
         let (sender, queries) = mpsc::channel(QUERY_QUEUE_CAPACITY);
-        let metrics = Metrics::default();
+        let (metrics, gap_record) = (Metrics::default(), Arc::new(GapRecord::new()));
         let (binding, until_bind_attempted) = watch::channel(());
         let mut tasks = JoinSet::new();
         if let Some(address) = address {
-            let (sender, metrics) = (sender.clone(), metrics.clone());
+            let (sender, metrics, gap_record) = (sender.clone(), metrics.clone(), Arc::clone(&gap_record));
             let hosts = [hosts, std::slice::from_ref(&address)].concat();
             tasks.spawn(async move {
-                let router = paths::router(&hosts, source, sender, metrics, recorder.clone());
+                let router = paths::router(&hosts, source, sender, metrics, recorder.clone(), gap_record);
                 let first_attempt = bind(&address, &recorder).await;
                 drop(binding);
                 let listener = match first_attempt {
@@ -65,12 +68,16 @@ impl HttpServer {
                 serve(listener, router).await;
             });
         }
-        HttpServer { sender, queries, until_bind_attempted, metrics, _tasks: tasks }
+        HttpServer { sender, queries, until_bind_attempted, metrics, gap_record, _tasks: tasks }
     }
 
     /// Returns a handle to the Prometheus metrics.
     pub fn metrics(&self) -> Metrics {
         self.metrics.clone()
+    }
+
+    pub(crate) fn gap_record(&self) -> Arc<GapRecord> {
+        Arc::clone(&self.gap_record)
     }
 
     pub(crate) fn control_loop(&self) -> ControlLoop {
@@ -154,6 +161,7 @@ mod tests {
                 sender.clone(),
                 Metrics::default(),
                 EventRecorder::default(),
+                Arc::new(GapRecord::new()),
             ),
         ));
         let times = Arc::new(AtomicUsize::new(0));
@@ -161,6 +169,7 @@ mod tests {
         tokio::spawn(async move {
             let (_, until_bind_attempted) = watch::channel(());
             let mut port = HttpServer {
+                gap_record: Arc::new(GapRecord::new()),
                 sender,
                 queries,
                 until_bind_attempted,

@@ -1,5 +1,6 @@
-//! Pushes the status to those who do not ask for it: the log, systemd, and the operator's `--notify` program.
+//! Pushes the status to those who do not ask for it: the log, the record of gaps, systemd, and the operator's `--notify` program.
 
+mod gap_writer;
 mod notify_command;
 mod status_log;
 mod systemd;
@@ -21,9 +22,16 @@ pub fn start(server: &HttpServer, recorder: &EventRecorder, notify: Option<Notif
             systemd::run(control_loop).await;
         });
     }
-    tasks.spawn(status_log::run(server.control_loop(), recorder.clone()));
+    tasks.spawn(status_log::run(server.control_loop(), recorder.clone(), server.gap_record()));
+    tasks.spawn(gap_writer::run(server.gap_record()));
     if let Some(notify) = notify {
         tasks.spawn(notify_command::run(notify, server.control_loop(), recorder.clone()));
     }
     tasks
+}
+
+/// Ends the tasks, and stores what they have not stored yet.
+pub async fn stop(mut tasks: JoinSet<()>, server: &HttpServer) {
+    tasks.shutdown().await;
+    gap_writer::finish(&server.gap_record()).await;
 }

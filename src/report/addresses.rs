@@ -3,7 +3,7 @@
 use super::catalog::daemons::{AggregatorDown, SamplerDown};
 use super::{ClusterEvent, Code};
 use crate::config::model::{Cluster, Daemon, Endpoint};
-use crate::util::NameSet;
+use crate::util::Name;
 
 /// Returns a sentence with the address of an endpoint. It names the daemon if the report has several.
 pub(super) fn describe(daemon: &Daemon, endpoint: &Endpoint, is_example: bool) -> String {
@@ -20,17 +20,18 @@ pub(super) fn describe(daemon: &Daemon, endpoint: &Endpoint, is_example: bool) -
     }
 }
 
-/// Returns the sentence for a report that maestro has no connection to `daemons`; `None` for any other report.
-pub(super) fn of_down(cluster: &Cluster, code: &Code, daemons: &NameSet, is_example: bool) -> Option<String> {
-    let daemon =
-        cluster.daemons.get(daemons.first()?).filter(|_| [SamplerDown::CODE, AggregatorDown::CODE].contains(code))?;
+/// Returns the sentence for a report that maestro has no connection to `daemon`; `None` for any other report.
+pub(super) fn of_down(cluster: &Cluster, code: &Code, daemon: &Name, is_example: bool) -> Option<String> {
+    let daemon = cluster.daemons.get(daemon).filter(|_| [SamplerDown::CODE, AggregatorDown::CODE].contains(code))?;
     Some(describe(daemon, daemon.control_endpoint()?, is_example))
 }
 
 impl ClusterEvent {
     pub(crate) fn with_address(mut self, cluster: &Cluster) -> ClusterEvent {
         // The record may merge other daemons into the event.
-        if let Some(sentence) = of_down(cluster, &self.code, &self.daemons, true).filter(|_| self.is_warning) {
+        if let Some(sentence) =
+            self.daemons.first().filter(|_| self.is_warning).and_then(|first| of_down(cluster, &self.code, first, true))
+        {
             self.advice = format!("{} {sentence}", self.advice);
         }
         self

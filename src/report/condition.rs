@@ -64,6 +64,9 @@ pub struct Condition {
     /// The affected daemons by start time. Empty if the condition has one start time for all its daemons.
     #[serde(skip)]
     pub cases: Cases,
+    /// The sentence of `advice` with the address of one affected daemon.
+    #[serde(skip)]
+    pub address: Option<String>,
     /// Describes the condition for any subset of its daemons; `None` if the text is fixed.
     #[serde(skip)]
     pub phrase: Option<Box<MessageTemplate>>,

@@ -1,5 +1,6 @@
 //! An event: something that happens once.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -61,7 +62,7 @@ pub struct Moving {
 }
 
 /// An estimate of the samples that never arrived.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
     pub samples: u64,
     /// The times of the last sample before the gap and the first one after it, in milliseconds since the epoch.
@@ -69,6 +70,17 @@ pub struct Gap {
     pub until_ms: u64,
     #[serde(with = "serde_hostlist")]
     pub samplers: NameSet,
+    /// The loss of each sampler, where it is known. The event log does not keep this.
+    #[serde(skip)]
+    pub each: BTreeMap<Name, SamplerGap>,
+}
+
+/// The time that the lost samples of one sampler stand for, and the number of its metric sets that have lost any.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SamplerGap {
+    pub from_ms: u64,
+    pub until_ms: u64,
+    pub sets: usize,
 }
 
 /// The contribution of an event to the Prometheus metrics.

@@ -11,7 +11,7 @@ use super::incidents;
 use super::logged_event::{LoggedEvent, now_ms};
 use super::way::{Problem, Way};
 use crate::config::model::{Cluster, UnknownNames, find_daemons_or};
-use crate::config::model::{Relations, parse_share_name};
+use crate::config::model::{Relations, Routes, parse_share_name};
 use crate::util::time::millis;
 use crate::util::{Name, NameSet, excerpt};
 
@@ -82,6 +82,9 @@ impl EventFilter {
             names.extend(is_retired.then(|| Name::from(name)));
             is_retired
         })?;
+        let relations = Relations::of(cluster);
+        let routes = Routes::of(cluster, &relations);
+        let passages: HashSet<_> = daemons.iter().map(|daemon| routes.passage_of(&daemon.name)).collect();
         for daemon in daemons {
             names.insert(daemon.name.clone());
             for endpoint in &daemon.endpoints {
@@ -94,9 +97,10 @@ impl EventFilter {
         let own: Vec<&Name> =
             producers.filter(|producer| names.contains(&producer.daemon)).map(|producer| &producer.name).collect();
         names.extend(own.into_iter().cloned());
-        let relations = Relations::of(cluster);
         let above = |daemons: &NameSet| {
-            let groups: NameSet = daemons.iter().flat_map(|daemon| relations.groups_above(daemon)).cloned().collect();
+            let mut groups: NameSet =
+                daemons.iter().flat_map(|daemon| relations.groups_above(daemon)).cloned().collect();
+            groups.retain(|group| passages.iter().any(|passage| passage.has(group)));
             let members =
                 groups.iter().filter_map(|name| cluster.groups.get(name)).flat_map(|group| &group.aggregators);
             Way { aggregators: members.cloned().collect(), groups }

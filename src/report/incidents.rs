@@ -176,7 +176,7 @@ mod tests {
             daemons: daemons.clone(),
             ..LoggedEvent::default()
         };
-        let gap = Gap { samples: 9, from_ms: 10, until_ms: 51, samplers: NameSet::default() };
+        let gap = Gap { samples: 9, from_ms: 10, until_ms: 51, samplers: NameSet::default(), ..Gap::default() };
         let events = [
             LoggedEvent { is_warning: true, ..at(10) },
             LoggedEvent { is_resolved: true, ..at(50) },

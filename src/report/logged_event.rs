@@ -1,5 +1,6 @@
 //! An entry of the event log. Its JSON is stored in etcd, where other releases of maestro read it.
 
+use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
@@ -71,7 +72,10 @@ impl From<&ClusterEvent> for LoggedEvent {
             object: public(&event.object, false),
             moves: event.moves.clone(),
             uncollected: event.uncollected.clone(),
-            gap: event.gap.clone(),
+            gap: event
+                .gap
+                .as_ref()
+                .map(|gap| Box::new(Gap { samplers: gap.samplers.clone(), each: BTreeMap::new(), ..**gap })),
             is_loss_unknown: event.is_loss_unknown,
             ..LoggedEvent::from_text(event.is_warning, public(&event.line(), !event.quoted.is_empty()))
         }

@@ -40,6 +40,8 @@ struct Shared {
     /// When the process started, until it knows whether another instance was running then.
     started_ms: Mutex<Option<u64>>,
     deferred: Mutex<DeferredLines>,
+    /// The events with a loss that the record of gaps has yet to take, each with its time.
+    losses: Mutex<Vec<(u64, ClusterEvent)>>,
     notification_state: Mutex<StoredNotifications>,
     /// Locked from the start of a notification until its delivery is recorded in `notification_state`.
     notifications: tokio::sync::Mutex<()>,
@@ -116,6 +118,9 @@ impl EventRecorder {
             debug!("{}", event.line());
             return;
         }
+        if event.gap.is_some() || event.is_loss_unknown {
+            lock(&self.0.losses).push((now_ms(), event.clone()));
+        }
         if event.is_repeated {
             return event.log_only();
         }
@@ -183,6 +188,11 @@ impl EventRecorder {
         let recent = lock(&self.0.recent);
         let selected = recent.of_peers().filter(|(instance, event)| is_wanted(instance) && is_selected(event));
         selected.map(|(_, event)| Arc::clone(event)).collect()
+    }
+
+    /// Returns the events with a loss since the last call, each with its time.
+    pub(crate) fn take_losses(&self) -> Vec<(u64, ClusterEvent)> {
+        std::mem::take(&mut lock(&self.0.losses))
     }
 
     /// Resolves when events or the notification state have changed and have yet to be saved.

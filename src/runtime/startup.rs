@@ -17,7 +17,7 @@ use super::overview::{unconfigured_overview, unloaded_overview};
 use super::peers::Peers;
 use super::single::SingleMaestro;
 use super::{RunOptions, run};
-use crate::config_store::LocalCopies;
+use crate::config_store::{GapStore, LocalCopies};
 use crate::ha::Coordinator;
 use crate::http::{ConfigSource, HttpServer, Overview};
 use crate::push::{self, Notify};
@@ -93,6 +93,7 @@ pub(crate) async fn serve_from_file(
             Some((port, pushing))
         }
     };
+    let gap_store = copies.clone().map(|copies| GapStore::Directory(copies, state_file_stem(&path)));
     let source = from_file(path, copies, job.max_removed_percent, hangups, job.host.clone(), recorder.clone()).await?;
     let stop = async {
         tokio::select! {
@@ -100,9 +101,12 @@ pub(crate) async fn serve_from_file(
             error = claim.keep(outputs.address.as_deref(), recorder) => Err(error),
         }
     };
-    let (mut port, mut pushing) = opened.unwrap_or_else(open);
+    let (mut port, pushing) = opened.unwrap_or_else(open);
+    if let Some(store) = gap_store {
+        port.gap_record().keep_in(store);
+    }
     let outcome = run(&job, &mut port, source, Coordination::None, stop).await;
-    pushing.shutdown().await;
+    push::stop(pushing, &port).await;
     outcome
 }
 
@@ -119,7 +123,7 @@ pub(crate) async fn serve_from_etcd(
         () = &mut *stop => return Ok(()),
         first = etcd.follow() => first,
     };
-    let (mut port, mut pushing) = outputs.open(ConfigSource::Etcd(store.clone()), &job.recorder);
+    let (mut port, pushing) = outputs.open(ConfigSource::Etcd(store.clone()), &job.recorder);
     let watched_prefix = Arc::new(OnceLock::new());
     tokio::spawn(watch_etcd_health(store.clone(), Arc::clone(&watched_prefix), port.metrics(), job.recorder.clone()));
     let source = match first {
@@ -151,6 +155,7 @@ pub(crate) async fn serve_from_etcd(
         }
     };
     let prefix = watched_prefix.get_or_init(|| source.cluster.clone());
+    port.gap_record().keep_in(GapStore::Etcd(store.clone(), prefix.clone()));
     let coordination = match me {
         None => Coordination::Single(Box::new(SingleMaestro::claim(&store, prefix, lease, &job.recorder)?)),
         Some(me) => {
@@ -159,6 +164,6 @@ pub(crate) async fn serve_from_etcd(
         }
     };
     run(job, &mut port, source, coordination, stop).await;
-    pushing.shutdown().await;
+    push::stop(pushing, &port).await;
     Ok(())
 }

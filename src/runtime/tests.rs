@@ -15,6 +15,7 @@ use crate::config::model::Exemption;
 use crate::config_store::{Edition, ExemptionFile, LocalCopies, StateKind, Tree, layout};
 use crate::controller::{DaemonEntry, HomeAssignment};
 use crate::report::LoggedEvent;
+use crate::report::completeness::record::Entry;
 use crate::report::status::notifications::NotificationState;
 
 const RELEASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/releases");
@@ -67,6 +68,7 @@ fn assert_entry_is_kept(place: &str, kind: StateKind, text: &str) {
         StateKind::Drained | StateKind::Paused => assert_round_trip::<Exemption>(place, text),
         StateKind::Commands => assert_round_trip::<HistoryEntry>(place, text),
         StateKind::EventLog => assert_round_trip::<LoggedEvent>(place, text),
+        StateKind::Gaps => text.lines().for_each(|line| assert_round_trip::<Entry>(place, line)),
         StateKind::Told => assert_round_trip::<NotificationState>(place, text),
     }
 }
@@ -104,6 +106,16 @@ fn state_directories_of_each_release_lose_no_field() {
     for directory in releases().flat_map(|release| ["with-etcd", "with-file"].map(|name| release.join(name))) {
         let copies = LocalCopies::in_directory(directory.clone());
         for path in paths_in(&directory) {
+            if path == copies.gaps_path(CLUSTER) {
+                for page in paths_in(&path) {
+                    assert_entry_is_kept(
+                        &page.display().to_string(),
+                        StateKind::Gaps,
+                        &fs::read_to_string(&page).unwrap(),
+                    );
+                }
+                continue;
+            }
             let (place, text) = (path.display().to_string(), fs::read_to_string(&path).unwrap());
             let exemptions = |kind| {
                 let read = ExemptionFile::of(&copies, CLUSTER, kind).read().unwrap();

@@ -15,10 +15,13 @@ mod tests;
 mod tokens;
 mod translation;
 
+use std::collections::HashSet;
+
 use ::regex::bytes::{RegexSet, RegexSetBuilder};
 
 use super::HasVariable;
 use super::ParseError;
+use super::alternation::{alternation, names_in};
 use translation::{Untranslatable, translate};
 
 /// The characters that have a special meaning in an expression.
@@ -50,7 +53,12 @@ pub fn escape(text: &str) -> String {
 /// An expression does not compile if ldmsd rejects it, if it has a back-reference, or if it is huge. ldmsd may accept
 /// the last two kinds, so each caller decides what that case means.
 #[derive(Debug, Clone)]
-pub(crate) struct Pattern(RegexSet);
+pub(crate) struct Pattern {
+    /// The names of the expressions that only list names. A file can have 30,000 of these, and compiling is slow.
+    names: HashSet<String>,
+    has_all: bool,
+    others: Option<RegexSet>,
+}
 
 impl Pattern {
     /// Returns `None` if the expression does not compile.
@@ -60,19 +68,41 @@ impl Pattern {
 
     /// Returns `None` if one of the expressions does not compile. Without expressions, nothing matches.
     pub(crate) fn any_of<S: AsRef<str>>(expressions: impl IntoIterator<Item = S>) -> Option<Pattern> {
-        let translated: Option<Vec<String>> =
-            expressions.into_iter().map(|expression| translate(expression.as_ref()).ok()).collect();
-        let mut builder = RegexSetBuilder::new(translated?);
-        builder.unicode(false).dot_matches_new_line(true).size_limit(MAX_COMPILED_BYTES).build().ok().map(Pattern)
+        let mut pattern = Pattern { names: HashSet::new(), has_all: false, others: None };
+        let mut translated = Vec::new();
+        for expression in expressions {
+            let expression = expression.as_ref();
+            let names = names_in(expression);
+            if expression == ".*" {
+                pattern.has_all = true;
+            } else if !names.is_empty() && alternation(names.iter().map(String::as_str)) == expression {
+                pattern.names.extend(names);
+            } else {
+                translated.push(translate(expression).ok()?);
+            }
+        }
+        if !translated.is_empty() {
+            let mut builder = RegexSetBuilder::new(translated);
+            builder.unicode(false).dot_matches_new_line(true).size_limit(MAX_COMPILED_BYTES);
+            pattern.others = Some(builder.build().ok()?);
+        }
+        Some(pattern)
     }
 
     /// Returns whether there are no expressions.
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.listed_names().is_some_and(HashSet::is_empty)
+    }
+
+    /// Returns all names that match, if the expressions list them.
+    pub(crate) fn listed_names(&self) -> Option<&HashSet<String>> {
+        (!self.has_all && self.others.is_none()).then_some(&self.names)
     }
 
     pub(crate) fn is_match(&self, name: &str) -> bool {
-        self.0.is_match(name.as_bytes())
+        self.has_all
+            || self.names.contains(name)
+            || self.others.as_ref().is_some_and(|all| all.is_match(name.as_bytes()))
     }
 }
 

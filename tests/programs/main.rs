@@ -44,6 +44,7 @@ mod real_many_sets;
 mod real_plugins;
 mod refused_files;
 mod reloading;
+mod reporting_gaps;
 mod restarting;
 mod reused_addresses;
 mod sandbox;

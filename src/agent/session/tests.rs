@@ -85,7 +85,7 @@ impl Fixture {
             Verb::PrdcrStats => format!(r#"{{"connected_count":{}}}"#, self.connections),
             Verb::SetStats => {
                 self.memory_queries += 1;
-                r#"{"mem_total_kb":512,"mem_free_kb":500}"#.to_owned()
+                r#"{"mem_total_kb":512,"mem_used_kb":12}"#.to_owned()
             }
             Verb::PrdcrSetStatus => {
                 let set =

@@ -186,13 +186,14 @@ fn print_report(active: &ActiveConfiguration, cluster: &Cluster, options: DiffOp
     Ok(options.exit_status(report.has_changes))
 }
 
-async fn read_active(EtcdTarget { store, prefix, maestro }: &EtcdTarget) -> anyhow::Result<ActiveConfiguration> {
+async fn read_active(target: &EtcdTarget) -> anyhow::Result<ActiveConfiguration> {
+    let EtcdTarget { store, prefix, maestro } = target;
     let snapshot = Bar::new().show_if_slow(store.load(prefix)).await?;
     if snapshot.is_none() {
         errln!("cluster `{prefix}` is not in etcd yet, so a load would add everything");
     }
     let tree = snapshot.map(|snapshot| snapshot.tree).unwrap_or_default();
-    let is_running = store.instances(prefix).await.is_ok_and(|instances| !instances.is_empty());
+    let is_running = target.has_instances().await;
     let running = if is_running { Some(maestro.query("/placement").await.unwrap_or_default()) } else { None };
     // A load applies the default limit, and then maestro applies its own.
     let limit = if is_running { running_limit(maestro).await } else { None };

@@ -217,7 +217,7 @@ pub(super) fn format_event(event: &LoggedEvent, time: &str) -> String {
     if !event.uncollected.is_empty() {
         lines.push(format!("  not collected: {}", list(&event.uncollected)));
     }
-    if let Some(Gap { samples, from_ms, until_ms, samplers }) = event.gap.as_deref() {
+    if let Some(Gap { samples, from_ms, until_ms, samplers, .. }) = event.gap.as_deref() {
         let (from, until) = (utc(*from_ms), utc(*until_ms));
         lines.push(format!(
             "  lost: {} {} from {}, between {from} and {until}",
@@ -281,7 +281,7 @@ mod tests {
         assert_eq!(format_event(&many, "10:00:00"), "10:00:00   node-1 answers now\n             node-[1-5000]\n");
         let named = LoggedEvent { text: "node-1 is down (also node-[2-5000], 5000 in total)".into(), ..many };
         assert_eq!(format_event(&named, "10:00:00").lines().count(), 1, "the names are not repeated");
-        let gap = Gap { samples: 9, from_ms: 5_000, until_ms: 9_000, samplers: names("node", 1..=3) };
+        let gap = Gap { samples: 9, from_ms: 5_000, until_ms: 9_000, samplers: names("node", 1..=3), ..Gap::default() };
         let over = LoggedEvent { gap: Some(Box::new(gap)), ..LoggedEvent::from_text(false, "collected again".into()) };
         let text = "10:00:00   collected again\n             lost: about 9 samples from node-[1-3], between \
                     1970-01-01T00:00:05Z and 1970-01-01T00:00:09Z\n";

@@ -15,10 +15,10 @@ use crate::cli::target::{self, EtcdTarget};
 use crate::config::model::Cluster;
 use crate::config::parse;
 use crate::config_store::{Edition, EditionDraft, Origin, SaveOptions, layout};
+use crate::dry_run::impact::summarize;
 use crate::report::utc;
 use crate::runtime::{HistoryEntry, read_command_history};
 use crate::util::printable;
-use crate::util::words::pluralize;
 
 /// The arguments of `maestro_ctrl history`.
 #[derive(Debug, Clone, Args)]
@@ -71,12 +71,11 @@ pub async fn history(selection: &Selection, arguments: &HistoryArguments) -> any
 
 /// Formats a stored configuration: its number, time and author, followed by a summary of its changes if one is known.
 fn format_edition(edition: &Edition, width: usize) -> String {
-    let Edition { number, is_present, origin, summary, changed, added, removed, .. } = edition;
+    let Edition { number, is_present, origin, summary, .. } = edition;
     let mark = if *is_present { "  <- active" } else { "" };
     let mut text = format!("{number:width$}  {}{mark}\n", describe_origin(origin));
-    if !summary.is_empty() {
-        let keys = format!("{} changed, {added} added, {removed} removed", pluralize(*changed, "key"));
-        text += &format!("{:width$}  {}; {keys}\n", "", printable(summary));
+    for line in summary.lines() {
+        text += &format!("{:width$}  {}\n", "", printable(line));
     }
     text
 }
@@ -154,7 +153,9 @@ pub(crate) async fn rollback(selection: &Selection, arguments: &RollbackArgument
     }
     outln!("{prefix}: rolling back to configuration {}, loaded {}", edition.number, describe_origin(&edition.origin));
     let origin = Origin { file: edition.origin.file.clone(), back_to: Some(edition.number), ..origin() };
-    let draft = EditionDraft { origin, yaml: &yaml, cluster: &cluster };
+    let is_running = target.has_instances().await;
+    let summarize = &|before: &Cluster| summarize(before, &cluster, is_running);
+    let draft = EditionDraft { origin, yaml: &yaml, cluster: &cluster, summarize };
     // The limit also replaces that of the running maestro, which would otherwise hold back the rollback.
     let limit = max_removed.unwrap_or(100);
     let objection = |before: &Cluster| removal_objection(before, &cluster, limit, LARGE_ROLLBACK_ADVICE);

@@ -7,10 +7,11 @@ use super::Selection;
 use super::printing::Bar;
 use crate::cli;
 use crate::cli::output::{errln, outln};
-use crate::cli::target::{self, EtcdTarget};
+use crate::cli::target;
 use crate::config::model::{Cluster, DEFAULT_MAX_REMOVED_PERCENT, Removal};
 use crate::config::parse::{ClusterFile, Purpose};
 use crate::config_store::{Edition, EditionDraft, EtcdStore, Origin, SaveOptions, Tree, layout};
+use crate::dry_run::impact::summarize;
 use crate::report::now_ms;
 use crate::util::words::pluralize;
 
@@ -43,9 +44,12 @@ pub async fn load(selection: &Selection, arguments: &LoadArguments) -> anyhow::R
     let objection = |before: &Cluster| removal_objection(before, &cluster, limit, LARGE_REMOVAL_ADVICE);
     let path = std::path::absolute(ldms_config).unwrap_or_else(|_| ldms_config.to_owned());
     let origin = Origin { file: Some(path.display().to_string()), ..origin() };
-    let draft = EditionDraft { origin, yaml: &yaml, cluster: &cluster };
-    let EtcdTarget { store, prefix, .. } = target::for_loading(selection, &cluster).await?;
-    save(&store, &prefix, &tree, SaveOptions { objection: Some(&objection), max_removed, draft: Some(&draft) }).await
+    let target = target::for_loading(selection, &cluster).await?;
+    let is_running = target.has_instances().await;
+    let summarize = &|before: &Cluster| summarize(before, &cluster, is_running);
+    let draft = EditionDraft { origin, yaml: &yaml, cluster: &cluster, summarize };
+    let terms = SaveOptions { objection: Some(&objection), max_removed, draft: Some(&draft) };
+    save(&target.store, &target.prefix, &tree, terms).await
 }
 
 /// Returns the time and author, for the history, of a configuration that the current user loads now.
@@ -89,7 +93,9 @@ pub(super) async fn save(store: &EtcdStore, prefix: &str, tree: &Tree, terms: Sa
     let saving = store.save_with_options(prefix, tree, terms, |progress| bar.show(&progress), stop);
     let report = bar.show_if_slow(saving).await?;
     match &report.edition {
-        Some(Edition { number, summary, .. }) => errln!("{prefix}: loaded as configuration {number}: {summary}"),
+        Some(Edition { number, summary, .. }) => {
+            errln!("{prefix}: loaded as configuration {number}: {}", summary.replace('\n', "\n  "))
+        }
         None => errln!("{prefix}: the configuration is unchanged"),
     }
     errln!(

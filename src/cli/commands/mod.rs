@@ -21,6 +21,7 @@ mod nodes;
 mod pause;
 mod plan;
 mod printing;
+mod report;
 mod status;
 
 pub use check::{CheckArguments, check};
@@ -38,6 +39,7 @@ pub use local::{LocalArguments, local};
 pub use nodes::{NodesArguments, names, nodes};
 pub use pause::{PauseArguments, ResumeArguments, pause, resume};
 pub use plan::{PlanArguments, plan};
+pub use report::{ReportArguments, report};
 pub(crate) use status::{EXIT_UNKNOWN, escape_for_nagios};
 pub use status::{StatusArguments, format_daemon_details, status};
 

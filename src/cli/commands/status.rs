@@ -306,6 +306,8 @@ fn append_route_lines(way: &DataPath, before: &str, lines: &mut Vec<String>) {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
     use crate::report::status::UncollectedReason;
     use crate::util::Name;
@@ -347,6 +349,7 @@ mod tests {
             not_stored: vec!["vmstat".into()],
             plugins: vec!["meminfo".into()],
             intervals: [("meminfo".into(), "1s".to_owned())].into(),
+            stored_intervals: BTreeMap::new(),
             subscriptions: Vec::new(),
             paths: vec![way("node-3-ep", "l1-agg-1", &[], vec![way("l1-agg-1-ep", "l2-agg", &["csv"], Vec::new())])],
             refusals: Vec::new(),

@@ -32,6 +32,11 @@ Examples:
   maestro_ctrl status           # the whole cluster
   maestro_ctrl status node-12   # one daemon, and the path of its data";
 
+const REPORT_EXAMPLES: &str = "\
+Examples:
+  maestro_ctrl report
+  maestro_ctrl report 'r1n[1-64]' 'r2n[1-64]' --since yesterday --until 00:00";
+
 const PLAN_EXAMPLES: &str = "\
 Examples:
   maestro_ctrl plan --drain agg-1
@@ -116,6 +121,12 @@ pub(super) enum Command {
     Nodes(commands::NodesArguments),
     /// Show recent events, their causes, and the actions of maestro
     Events(commands::EventsArguments),
+    /// Show how complete the data of a period is
+    ///
+    /// The report gives the share of time with no known gap, with no data, with partial data, and not observed by
+    /// maestro. It goes back 35 days.
+    #[command(after_help = REPORT_EXAMPLES)]
+    Report(commands::ReportArguments),
     /// Explain the code of a condition or an event, or list all codes
     ///
     /// The command prints the section of the manual. It needs neither etcd nor a running maestro.

@@ -179,7 +179,12 @@ fn unused_selection(command: &Command, selection: &Selection) -> &'static [&'sta
         Command::Generate(_) if selection.ldms_config.is_some() => &["address"],
         Command::Local(_) if selection.ldms_config.is_some() => RUNNING_CLUSTER,
         // For a query, the file only chooses among the clusters that discovery finds.
-        Command::Status(_) | Command::Nodes(_) | Command::Events(_) | Command::History(_) | Command::Dump(_)
+        Command::Status(_)
+        | Command::Nodes(_)
+        | Command::Events(_)
+        | Command::Report(_)
+        | Command::History(_)
+        | Command::Dump(_)
             if selection.specifies_etcd() || selection.address.is_some() =>
         {
             &[LDMS_CONFIG]

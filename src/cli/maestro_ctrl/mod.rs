@@ -119,6 +119,7 @@ async fn run(invocation: &Invocation, started: Instant) -> anyhow::Result<ExitCo
         Command::Status(arguments) => return commands::status(selection, arguments, started).await,
         Command::Nodes(arguments) => return commands::nodes(selection, arguments).await,
         Command::Events(arguments) => return commands::events(selection, arguments).await,
+        Command::Report(arguments) => commands::report(selection, arguments).await?,
         Command::Explain(arguments) => commands::explain(arguments)?,
         Command::Check(arguments) => commands::check(selection, &arguments.options)?,
         Command::Diff(arguments) if arguments.options.live => {

@@ -338,6 +338,11 @@ pub(crate) async fn explain_missing_etcd(selection: &Selection, error: anyhow::E
 }
 
 impl EtcdTarget {
+    /// Returns whether a maestro is registered for the cluster.
+    pub(in crate::cli) async fn has_instances(&self) -> bool {
+        self.store.instances(&self.prefix).await.is_ok_and(|instances| !instances.is_empty())
+    }
+
     fn new(store: EtcdStore, prefix: String, mut maestro: Finder) -> EtcdTarget {
         if matches!(maestro.route, Route::LocalFile(_)) {
             maestro.route = Route::Search;

@@ -15,6 +15,13 @@ impl Daemon {
         self.control_endpoint().map(|endpoint| (self.host_of(endpoint), endpoint.port, endpoint.auth.in_effect()))
     }
 
+    /// Returns whether maestro uses another port than it did `before`, on which the daemon was listening already.
+    pub(crate) fn is_reached_at_other_port_of(&self, before: &Daemon) -> bool {
+        let Some((host, port, _)) = self.address() else { return false };
+        let is_it = |endpoint: &Endpoint| (before.host_of(endpoint), endpoint.port) == (host, port);
+        before.control_endpoint().is_some_and(|control| control.port != port) && before.endpoints.iter().any(is_it)
+    }
+
     /// Gives the control endpoint the host, port and authentication of `previous`, and moves the other endpoints of the
     /// same host with it. Returns the old and the new name of each endpoint that is named after its address.
     fn restore_control_endpoint(&mut self, previous: &Endpoint) -> Vec<(Name, Name)> {

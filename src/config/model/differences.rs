@@ -1,143 +1,16 @@
-//! Compares two configurations of a cluster. Summarizes the differences for the operator, counts what is removed, and
-//! detects the most frequent change in a large cluster, which affects only the schedules or options of plugins.
+//! Compares two configurations of a cluster. Counts what is removed, and detects the most frequent change in a large
+//! cluster, which affects only the schedules or options of plugins.
 //!
 //! A truncated file, or `[1]` instead of `[1-8]`, is a valid configuration. Only the amount that it removes
 //! distinguishes it from an intended change.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::fmt;
 
 use serde::{Serialize, Serializer};
 
-use super::{AggregatorGroup, Cluster, Daemon, Plugin, Producer, Relations, Updater};
-use crate::util::words::{pluralize, truncated_hostlist};
-use crate::util::{Interval, Name, NameSet, excerpt};
-
-/// The maximum width of a list of names, in characters.
-const NAMES_WIDTH: usize = 40;
-
-/// Configured objects of one type, such as daemons or updaters, by name. The interval of an object, if any, is compared
-/// separately from its other properties.
-type Objects<'c, T> = BTreeMap<&'c Name, (Option<&'c Interval>, T)>;
-
-/// Summarizes the differences between two configurations, such as
-/// `2 daemons added (node-[5-6]), interval of meminfo 1s -> 2s`. Renamed groups are ignored.
-pub fn changes(before: &Cluster, after: &Cluster) -> String {
-    let mut phrases = Vec::new();
-    // Renaming a daemon's group does not change the daemon.
-    let same_daemon = |a: &&Daemon, b: &&Daemon| **a == Daemon { group: a.group.clone(), ..(*b).clone() };
-    compare(&mut phrases, "daemon", &daemons(before), &daemons(after), same_daemon);
-    compare(&mut phrases, "producer", &producers(before), &producers(after), |a, b| {
-        a.len() == b.len() && a.iter().zip(b).all(|(a, b)| is_same_producer(a, b))
-    });
-    compare(&mut phrases, "updater", &updaters(before), &updaters(after), PartialEq::eq);
-    compare(&mut phrases, "plugin", &plugins(before), &plugins(after), PartialEq::eq);
-    compare(&mut phrases, "storage policy", &stores(before), &stores(after), PartialEq::eq);
-    let previous_plugins = plugins_by_daemon(before);
-    let current_plugins = plugins_by_daemon(after);
-    let others = current_plugins
-        .into_iter()
-        .filter(|(daemon, plugins)| previous_plugins.get(daemon).is_some_and(|before| before != plugins));
-    phrases.extend(count_phrase(others.map(|(daemon, _)| daemon), "daemon", "with a changed plugin list"));
-    if !phrases.is_empty() {
-        excerpt(&phrases.join(", "))
-    } else if before == after {
-        "no changes".to_owned()
-    } else {
-        "other settings changed".to_owned()
-    }
-}
-
-fn compare<T: PartialEq>(
-    phrases: &mut Vec<String>,
-    kind: &str,
-    before: &Objects<'_, T>,
-    after: &Objects<'_, T>,
-    is_same: impl Fn(&T, &T) -> bool,
-) {
-    let missing_in = |others: &Objects<'_, T>, name: &Name| !others.contains_key(name);
-    phrases.extend(count_phrase(before.keys().copied().filter(|name| missing_in(after, name)), kind, "removed"));
-    phrases.extend(count_phrase(after.keys().copied().filter(|name| missing_in(before, name)), kind, "added"));
-    let in_both = || after.iter().filter_map(|(name, after)| Some((*name, before.get(name)?, after)));
-    let changed = in_both().filter(|(_, (_, before), (_, after))| before != after && !is_same(before, after));
-    phrases.extend(count_phrase(changed.map(|(name, ..)| name), kind, "changed"));
-
-    let mut intervals: BTreeMap<[String; 2], NameSet> = BTreeMap::new();
-    for (name, (before, _), (after, _)) in in_both().filter(|(_, (before, _), (after, _))| before != after) {
-        intervals.entry([before, after].map(|interval| interval_text(*interval))).or_default().insert(name.clone());
-    }
-    let interval = |([before, after], names): (&[String; 2], &NameSet)| {
-        format!("interval of {} {before} -> {after}", truncated_hostlist(names, Some(NAMES_WIDTH)))
-    };
-    phrases.extend(intervals.iter().map(interval));
-}
-
-/// Returns a phrase such as `2 daemons added (node-[5-6])`, or `None` if there are no names.
-fn count_phrase<'c>(names: impl Iterator<Item = &'c Name>, kind: &str, what: &str) -> Option<String> {
-    let names: NameSet = names.cloned().collect();
-    let count = pluralize(names.len(), kind);
-    (!names.is_empty()).then(|| format!("{count} {what} ({})", truncated_hostlist(&names, Some(NAMES_WIDTH))))
-}
-
-fn interval_text(interval: Option<&Interval>) -> String {
-    interval.map_or_else(|| "none".to_owned(), Interval::in_units)
-}
-
-fn daemons(cluster: &Cluster) -> Objects<'_, &Daemon> {
-    cluster.daemons.iter().map(|(name, daemon)| (name, (None, daemon))).collect()
-}
-
-/// Returns the producers by name. Several groups may collect from the same producer.
-fn producers(cluster: &Cluster) -> Objects<'_, Vec<&Producer>> {
-    let mut all: Objects<'_, Vec<_>> = Objects::new();
-    for (name, producer) in cluster.groups.values().flat_map(|group| &group.producers) {
-        all.entry(name).or_default().1.push(producer);
-    }
-    all
-}
-
-/// Returns whether two producers have the same connection settings. Their updaters are compared separately.
-fn is_same_producer(one: &Producer, other: &Producer) -> bool {
-    let Producer { daemon, daemon_group, updaters, share, .. } = one.clone();
-    *one == Producer { daemon, daemon_group, updaters, share, ..other.clone() }
-}
-
-fn updaters<'c>(cluster: &'c Cluster) -> Objects<'c, impl PartialEq> {
-    let all = cluster.groups.values().flat_map(|group| &group.updaters);
-    let object = |updater: &'c Updater| {
-        let Updater { name, mode, interval, offset, has_default_offset: _, displaced_offset: _, perm, producers, sets } =
-            updater;
-        (name, (Some(interval), (mode, offset, perm, producers, sets)))
-    };
-    all.map(object).collect()
-}
-
-fn plugins<'c>(cluster: &'c Cluster) -> Objects<'c, impl PartialEq> {
-    let all = cluster.plugins.iter();
-    let object = |(name, plugin): (&'c Name, &'c Plugin)| {
-        let Plugin { instance, plugin, interval, offset, exclusive_thread, config } = plugin;
-        (name, (interval.as_ref(), (instance, plugin, offset, exclusive_thread, config)))
-    };
-    all.map(object).collect()
-}
-
-fn stores(cluster: &Cluster) -> Objects<'_, impl PartialEq> {
-    let mut all: Objects<'_, Vec<_>> = Objects::new();
-    for (name, policy) in cluster.groups.values().flat_map(|group| &group.stores) {
-        all.entry(name).or_default().1.push(policy);
-    }
-    all
-}
-
-fn plugins_by_daemon(cluster: &Cluster) -> BTreeMap<&Name, Vec<&Name>> {
-    let samplers = cluster.samplers.values().map(|group| (&group.daemons, &group.plugins));
-    let aggregators = cluster.groups.values().map(|group| (&group.aggregators, &group.plugins));
-    let mut all: BTreeMap<&Name, Vec<&Name>> = cluster.daemons.keys().map(|daemon| (daemon, Vec::new())).collect();
-    for (daemons, plugins) in samplers.chain(aggregators) {
-        daemons.iter().for_each(|daemon| all.entry(daemon).or_default().extend(plugins));
-    }
-    all
-}
+use super::{AggregatorGroup, Cluster, Plugin, Relations};
+use crate::util::Name;
 
 /// The default limit on how many of the producers, daemons, plugins or storage policies a configuration change may
 /// remove, in percent.
@@ -332,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn summaries_match_the_golden_file() {
+    fn removals_match_the_golden_file() {
         let mut seen = String::new();
         for replacements in [
             &[][..],
@@ -349,9 +222,9 @@ mod tests {
             let before = layout::read(&layout::write(&read(YAML))).unwrap();
             let after = edited(replacements);
             let removal = Removal::between(&before, &after);
-            seen += &format!("{replacements:?}\n  {}\n  removes {removal}\n", changes(&before, &after));
+            seen += &format!("{replacements:?}\n  removes {removal}\n");
         }
-        golden::compare("ctrl/summaries.txt", &seen);
+        golden::compare("ctrl/removals.txt", &seen);
     }
 
     const ADVERTISING: &str = include_str!("../../../config/advertise.yaml");

@@ -4,12 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Cluster, Daemon};
 use crate::config::yaml::diagnostic::nearest;
-use crate::util::hostlist::Hostlist;
+use crate::util::hostlist::{self, Hostlist};
 use crate::util::words::pluralize;
 use crate::util::{Name, excerpt};
 
 /// The memory limit for the names of one request, since any client can send names. The names of 30,000 nodes take 3 MB.
 const MAX_REQUESTED_NAME_BYTES: usize = 16 << 20;
+
+/// A part of a name can match every node.
+const MAX_PARTIAL_MATCHES: usize = 20;
 
 /// A failed lookup: a name is not in the cluster, or a hostlist is invalid or too large.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
@@ -23,6 +26,20 @@ pub struct UnknownNames(String);
 /// Returns [`UnknownNames`] if a name matches no daemon, or if the hostlists are too large.
 pub fn find_daemons<'c, S: AsRef<str>>(cluster: &'c Cluster, hostlists: &[S]) -> Result<Vec<&'c Daemon>, UnknownNames> {
     find_daemons_or(cluster, hostlists, |_| false)
+}
+
+/// Returns a hostlist of the daemons among the names in `text` or, if there are none, of the first ones whose name or
+/// host contains it. Returns `None` if nothing matches.
+pub(crate) fn search_daemons(cluster: &Cluster, text: &str) -> Option<String> {
+    let mut found = find_daemons_or(cluster, &[text], |_| true).unwrap_or_default();
+    if found.is_empty() {
+        let part = text.trim().to_lowercase();
+        let contains = |daemon: &&Daemon| {
+            [daemon.name.as_str(), &daemon.host].iter().any(|name| name.to_lowercase().contains(&part))
+        };
+        found = cluster.daemons.values().filter(contains).take(MAX_PARTIAL_MATCHES).collect();
+    }
+    (!found.is_empty()).then(|| hostlist::fold(found.iter().map(|daemon| &daemon.name)))
 }
 
 /// Like [`find_daemons`], but a name that matches no daemon is no error if `accept` returns `true` for it.

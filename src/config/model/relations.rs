@@ -17,6 +17,8 @@ pub struct Relations {
     advertises_to: BTreeMap<Name, BTreeSet<Name>>,
     /// The upstream groups from which each aggregator group directly receives metric sets.
     groups_below: BTreeMap<Name, BTreeSet<Name>>,
+    /// The inverse of `groups_below`.
+    groups_beyond: BTreeMap<Name, BTreeSet<Name>>,
     levels: BTreeMap<Name, u32>,
 }
 
@@ -61,6 +63,9 @@ impl Relations {
                 below.entry(above.clone()).or_default().insert(group.clone());
             }
         }
+        for (above, group) in below.iter().flat_map(|(above, all)| all.iter().map(move |group| (above, group))) {
+            relations.groups_beyond.entry(group.clone()).or_default().insert(above.clone());
+        }
         Relations { levels: levels(&below), groups_below: below, ..relations }
     }
 
@@ -85,6 +90,18 @@ impl Relations {
             next.extend(self.groups_below(group).filter(|group| below.insert(*group)));
         }
         below
+    }
+
+    /// Returns all groups that a daemon's data can reach, directly or indirectly.
+    pub(crate) fn all_downstream_groups<'a>(&'a self, daemon: &Name) -> BTreeSet<&'a Name> {
+        let mut above = BTreeSet::new();
+        let mut next = Vec::from_iter(self.groups_above(daemon));
+        while let Some(group) = next.pop() {
+            if above.insert(group) {
+                next.extend(self.groups_beyond.get(group).into_iter().flatten());
+            }
+        }
+        above
     }
 
     /// Returns the level of an aggregator group, which is 1 if the group collects only from samplers.

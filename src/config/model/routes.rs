@@ -3,9 +3,13 @@
 //! The members of a group are configured alike, but downstream daemons can treat them differently. Whether a set is
 //! stored then depends on the member that collects it.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod stops;
 
-use super::{AggregatorGroup, Cluster, Coverage, Plugin, PolicyFilter, Relations};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+pub(crate) use self::stops::{Passage, Skip};
+
+use super::{AggregatorGroup, Cluster, Coverage, Plugin, PolicyFilter, Relations, Updater, parse_share_name};
 use crate::ldmsd::observation::ObservedProducerSet;
 use crate::util::HasVariable;
 use crate::util::{Name, NameSet};
@@ -28,11 +32,19 @@ pub(crate) struct Routes<'a> {
     cluster: &'a Cluster,
     relations: &'a Relations,
     groups: BTreeMap<&'a Name, GroupRules<'a>>,
+    /// Whether any updater has `sets`.
+    selects_sets: bool,
+    /// The groups that subscribe to streams or messages.
+    subscribing: Vec<&'a Name>,
 }
 
 struct GroupRules<'a> {
-    /// `None` for an updater that only ldmsd can evaluate.
-    updaters: Vec<Option<Coverage>>,
+    /// The coverage is `None` for an updater that only ldmsd can evaluate.
+    updaters: Vec<(&'a Updater, Option<Coverage>)>,
+    /// The indexes of the updaters that list their producers, by producer. A group can have one for each node.
+    listing: HashMap<String, Vec<usize>>,
+    /// The indexes of the other updaters.
+    matching: Vec<usize>,
     policies: Vec<PolicyFilter<'a>>,
     /// The members, grouped by how downstream daemons treat them. Most groups have one such class.
     classes: Vec<Vec<&'a Name>>,
@@ -43,33 +55,61 @@ impl<'a> GroupRules<'a> {
         let policies = group.stores.values();
         let policies = policies
             .map(|policy| PolicyFilter::new(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers));
-        GroupRules {
-            updaters: group.updaters.iter().map(Coverage::of).collect(),
-            policies: policies.collect(),
-            classes: Vec::new(),
+        let updaters: Vec<_> = group.updaters.iter().map(|updater| (updater, Coverage::of(updater))).collect();
+        let (mut listing, mut matching) = (HashMap::<_, Vec<_>>::new(), Vec::new());
+        for (index, (_, coverage)) in updaters.iter().enumerate() {
+            match coverage.as_ref().and_then(Coverage::listed_producers) {
+                Some(names) => names.iter().for_each(|name| listing.entry(name.clone()).or_default().push(index)),
+                None => matching.push(index),
+            }
         }
+        GroupRules { updaters, listing, matching, policies: policies.collect(), classes: Vec::new() }
+    }
+
+    /// Returns the indexes of the updaters that may cover a producer.
+    fn covering(&self, producer: &Name) -> impl Iterator<Item = usize> {
+        let of_whole = parse_share_name(producer).and_then(|(whole, _)| self.listing.get(whole.as_str()));
+        let listed = self.listing.get(producer.as_str()).into_iter().chain(of_whole).flatten();
+        let matches = |index: &&usize| self.updaters[**index].1.as_ref().is_none_or(|coverage| coverage.has(producer));
+        listed.chain(self.matching.iter().filter(matches)).copied()
+    }
+
+    /// Returns the updaters that may fetch a set from a producer. `None` is a set whose name is unknown.
+    fn selecting(
+        &self,
+        producer: &Name,
+        set: Option<SetIdentity<'_>>,
+    ) -> impl Iterator<Item = &(&'a Updater, Option<Coverage>)> {
+        self.covering(producer).map(|index| &self.updaters[index]).filter(move |(_, coverage)| {
+            coverage.as_ref().zip(set).is_none_or(|(coverage, set)| coverage.may_fetch(set.name, set.schema))
+        })
     }
 
     fn fetches(&self, producer: &Name, set: SetIdentity<'_>) -> bool {
-        let fetches = |updater: &Coverage| updater.has(producer) && updater.may_fetch(set.name, set.schema);
-        self.updaters.iter().any(|updater| updater.as_ref().is_none_or(fetches))
+        self.selecting(producer, Some(set)).next().is_some()
     }
 
     fn stores(&self, producer: &Name, schema: &str) -> bool {
         self.policies.iter().any(|policy| policy.matches(schema, producer))
     }
 
-    /// Returns for each updater and each policy whether it applies to a producer.
-    fn treatment_of(&self, producer: &Name) -> Vec<bool> {
-        let updaters = self.updaters.iter().map(|updater| updater.as_ref().is_none_or(|updater| updater.has(producer)));
-        updaters.chain(self.policies.iter().map(|policy| policy.matches_producer(producer))).collect()
+    /// Returns the updaters that cover a producer, and for each policy whether it applies.
+    fn treatment_of(&self, producer: &Name) -> (Vec<usize>, Vec<bool>) {
+        (
+            self.covering(producer).collect(),
+            self.policies.iter().map(|policy| policy.matches_producer(producer)).collect(),
+        )
     }
 }
 
 impl<'a> Routes<'a> {
     pub(crate) fn of(cluster: &'a Cluster, relations: &'a Relations) -> Routes<'a> {
         let groups = cluster.groups.iter().map(|(name, group)| (name, GroupRules::of(group))).collect();
-        let mut routes = Routes { cluster, relations, groups };
+        let selects_sets =
+            cluster.groups.values().flat_map(|group| &group.updaters).any(|updater| !updater.sets.is_empty());
+        let subscribing = cluster.groups.iter().filter(|(_, group)| !group.subscriptions.is_empty());
+        let subscribing = subscribing.map(|(name, _)| name).collect();
+        let mut routes = Routes { cluster, relations, groups, selects_sets, subscribing };
         for (name, group) in &cluster.groups {
             let mut classes: BTreeMap<Vec<_>, Vec<&Name>> = BTreeMap::new();
             for member in &group.aggregators {
@@ -101,10 +141,11 @@ impl<'a> Routes<'a> {
 
     /// Returns whether an updater of a group fetches a set; `None` if only ldmsd can tell.
     pub(crate) fn is_pulled(&self, group: &Name, producer: &Name, set: SetIdentity<'_>) -> Option<bool> {
-        let updaters = &self.groups.get(group)?.updaters;
-        let is_pulled =
-            updaters.iter().flatten().any(|updater| updater.has(producer) && updater.may_fetch(set.name, set.schema));
-        (is_pulled || updaters.iter().all(Option::is_some)).then_some(is_pulled)
+        let selecting = self.groups.get(group)?.selecting(producer, Some(set));
+        match selecting.map(|(_, coverage)| coverage.is_some()).max() {
+            Some(is_certain) => is_certain.then_some(true),
+            None => Some(false),
+        }
     }
 
     /// Returns the storage policies, each with its group, that would store a set of a group's producer if all updaters
@@ -141,7 +182,7 @@ impl<'a> Routes<'a> {
 
     /// Returns whether this configuration has a set that a group no longer fetches, although it did under `before`.
     pub(crate) fn drops_sets(&self, group: &Name, before: &Routes<'_>, group_before: &Name) -> bool {
-        self.cluster.daemons.keys().any(|daemon| {
+        before.daemons_upstream_of(group_before).any(|daemon| {
             self.any_own_set(daemon, &|set| {
                 !self.can_reach(daemon, set, &|found, _| found == group)
                     && before.can_reach(daemon, set, &|found, _| found == group_before)
@@ -201,10 +242,19 @@ impl<'a> Routes<'a> {
             .filter_map(|(group, producer)| Some((group, self.groups.get(group)?, producer)))
     }
 
+    /// Returns the daemons whose data can reach a group, some of them more than once.
+    fn daemons_upstream_of<'s>(&'s self, group: &'s Name) -> impl Iterator<Item = &'s Name> {
+        let groups = self.relations.all_upstream_groups(group).into_iter().chain([group]);
+        groups.filter_map(|name| self.cluster.groups.get_key_value(name)).flat_map(|(name, group)| {
+            let listed = group.producers.values().map(|producer| &producer.daemon);
+            listed.chain(self.relations.daemons_advertising_to(name))
+        })
+    }
+
     /// Returns whether `predicate` holds for a set that a daemon samples or may collect.
     fn any_offered_set(&self, daemon: &Name, predicate: &dyn Fn(SetIdentity<'_>) -> bool) -> bool {
         let Some(group) = self.relations.group_of(daemon) else { return self.any_own_set(daemon, predicate) };
-        self.cluster.daemons.keys().any(|sampler| {
+        self.daemons_upstream_of(group).chain([daemon]).any(|sampler| {
             self.any_own_set(sampler, &|set| {
                 (sampler == daemon || self.can_reach(sampler, set, &|found, _| found == group)) && predicate(set)
             })

@@ -23,7 +23,7 @@ use super::EtcdStore;
 use super::pages::{entries_by_operation, get};
 use super::session::Session;
 use super::writer::{Writer, batches, delete_range};
-use crate::config::model::{Cluster, changes};
+use crate::config::model::Cluster;
 use crate::config::parse;
 use crate::config_store::edition::oldest_number_to_keep;
 use crate::config_store::etcd_keys::{ClusterKeys, prefix_end};
@@ -219,7 +219,7 @@ async fn write_yaml(writer: &mut Writer<'_>, editions: &[(Edition, String)]) -> 
 /// Builds the [`Edition`] that a load creates, without its number.
 fn edition_from_draft(draft: &EditionDraft<'_>, before: Option<&Cluster>, change: &Difference<'_>) -> Edition {
     let summary = match before {
-        Some(before) => changes(before, draft.cluster),
+        Some(before) => (draft.summarize)(before),
         None => "replaced an unreadable configuration".to_owned(),
     };
     Edition {

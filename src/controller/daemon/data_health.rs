@@ -58,6 +58,7 @@ impl Reconciler {
         let stored = collected.stored.clone();
         let is_complete = collected.queried_sets.is_none();
         let progress = self.copies.record(collected, now.mono);
+        self.view.set_memory = self.copies.memory;
         // The routine probes compare only counts, so they miss a ready set that an unready one has replaced.
         let mut views = self.view.producers.iter();
         if is_complete && views.any(|(producer, view)| view.ready > 0 && !progress.contains_key(producer)) {

@@ -52,7 +52,7 @@ impl Reconciler {
         findings.extend(self.options_needing_restart(site));
         findings.extend(self.stores_needing_restart(config));
         findings.extend(self.plugins_needing_restart(config));
-        findings.extend(self.removals_needing_restart(config));
+        findings.extend(self.removals_needing_restart(site, config));
         findings.extend(self.variables_needing_restart(config));
         findings.extend(self.slow_plugins(site));
         findings.extend(self.copies.is_too_large.then(|| Finding::new(|all| TooManySets { aggregators: all.places })));
@@ -149,8 +149,11 @@ impl Reconciler {
         self.outdated_plugins.iter().cloned().map(finding).collect()
     }
 
-    fn removals_needing_restart(&self, config: &DaemonConfig) -> impl Iterator<Item = Finding> {
-        let kept = removed_items_needing_restart(config, &self.observed, &self.last_applied, self.numbering);
+    fn removals_needing_restart(&self, site: &IndexedCluster, config: &DaemonConfig) -> impl Iterator<Item = Finding> {
+        let mut kept = removed_items_needing_restart(config, &self.observed, &self.last_applied, self.numbering);
+        if let Some((ports, daemon)) = self.former_ports.as_ref().zip(site.cluster.daemons.get(self.name())) {
+            kept.extend(ports.removed(daemon).map(|listener| listener.to_string()));
+        }
         kept.into_iter().map(|subject| {
             Finding::new(move |all| RemovalNeedsRestart { daemons: all.places, subject: subject.clone() })
                 .without_delay()

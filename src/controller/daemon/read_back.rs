@@ -49,7 +49,8 @@ pub(super) fn read_back_scope(changes: &[Change], config: &DaemonConfig, observe
 fn producers_to_start(config: &DaemonConfig, observed: &Observation) -> BTreeSet<Name> {
     let is_running = |name: &Name| {
         observed.producers.get(name).is_some_and(|found| {
-            !matches!(found.state, ProducerState::Stopped | ProducerState::Standby) && !needs_shorter_timer(config, found)
+            !matches!(found.state, ProducerState::Stopped | ProducerState::Standby)
+                && !needs_shorter_timer(config, found)
         })
     };
     let configured = config.producers.iter().map(|(name, wanted)| (name, wanted.run));

@@ -380,7 +380,7 @@ impl ArrivalMonitor {
             let copies = surveyed_copies(state, group);
             limits.extend(producer_limits(&copies, planner.owners().len()));
             alerts.extend(
-                group_problems(group, missing, &copies).into_iter().map(|found| Alert::new(found, Some(group))),
+                group_problems(state, group, missing, &copies).into_iter().map(|found| Alert::new(found, Some(group))),
             );
         }
         let unsampled = group_by_cause(&Name::from("samplers"), unsampled_sets(state), &[]);

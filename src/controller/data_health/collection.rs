@@ -221,7 +221,7 @@ impl SetCheck<'_> {
         let memory = located.aggregator_sets.memory;
         let size_bytes = (self.level.size_bytes)(self.sampler_of(copy)?, self.set, &copy.schema).unwrap_or_default();
         let is_memory_low = memory.is_some_and(|memory| {
-            memory.free_kb <= (LOW_MEMORY_FRACTION * memory.total_kb).max(size_bytes as f64 / 1024.0)
+            memory.total_kb - memory.used_kb <= (LOW_MEMORY_FRACTION * memory.total_kb).max(size_bytes as f64 / 1024.0)
         });
         if is_memory_low {
             Some(Missing { size_bytes, ..self.missing(Cause::NoMemory { aggregator }, copy)? })

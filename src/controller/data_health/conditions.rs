@@ -107,7 +107,7 @@ fn full_memory(
 ) -> Condition {
     let offered = copies.map_or(0, |copies| copies.sets.len());
     let memory = copies.and_then(|copies| copies.memory).unwrap_or_default();
-    let used_kb = memory.total_kb - memory.free_kb;
+    let used_kb = memory.used_kb;
     let needed_kb = (used_kb * offered as f64 / memory.sets.max(1) as f64).max(used_kb + missing_bytes as f64 / 1024.0);
     SetMemoryFull { group, aggregator, sets, offered, total_kb: memory.total_kb, needed_kb }.into()
 }

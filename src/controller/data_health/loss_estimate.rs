@@ -1,12 +1,13 @@
 //! Estimates how many samples are lost while no aggregator fetches a metric set.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
 use crate::config::model::Ticks;
-use crate::report::Gap;
+use crate::report::{Gap, SamplerGap};
+use crate::util::Name;
 use crate::util::time::{WallTime, micros};
-use crate::util::{Name, NameSet};
 
 /// Returns the time up to which samples had passed through all `levels` at the time `at`. `levels` has the fetch
 /// schedule of each level, from upstream to downstream.
@@ -26,7 +27,7 @@ pub(crate) struct GapEstimate {
     lost_samples: u64,
     /// From the last sample before the earliest loss to the first sample after the latest loss.
     period: Option<Range<WallTime>>,
-    samplers: NameSet,
+    each: BTreeMap<Name, SamplerGap>,
 }
 
 impl GapEstimate {
@@ -45,7 +46,11 @@ impl GapEstimate {
             None => last_before..first_after,
         });
         self.lost_samples += lost_samples;
-        self.samplers.insert(sampler.clone());
+        let half = slower.interval() / 2;
+        let (from_ms, until_ms) = ((last_before + half).as_millis(), (first_after - half).as_millis());
+        let own = self.each.entry(sampler.clone()).or_insert(SamplerGap { from_ms, until_ms, sets: 0 });
+        *own =
+            SamplerGap { from_ms: own.from_ms.min(from_ms), until_ms: own.until_ms.max(until_ms), sets: own.sets + 1 };
     }
 
     /// Returns the total, or `None` if no sample was lost.
@@ -55,7 +60,8 @@ impl GapEstimate {
             samples: self.lost_samples,
             from_ms: period.start.as_millis(),
             until_ms: period.end.as_millis(),
-            samplers: self.samplers,
+            samplers: self.each.keys().cloned().collect(),
+            each: self.each,
         })
     }
 }

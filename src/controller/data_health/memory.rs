@@ -1,4 +1,4 @@
-//! Checks whether the aggregators of a group have enough memory for metric sets to take over from each other.
+//! Checks whether the aggregators of a group have enough memory for their metric sets, and to take over from each other.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,16 +19,12 @@ struct MemoryUsage<'a> {
 }
 
 impl MemoryUsage<'_> {
-    fn used_kb(&self) -> f64 {
-        self.memory.total_kb - self.memory.free_kb
-    }
-
     fn usable_kb(&self) -> f64 {
         self.memory.total_kb * USABLE_PERCENT / 100.0
     }
 
     fn is_full(&self) -> bool {
-        self.used_kb() * 100.0 > self.memory.total_kb * USABLE_PERCENT
+        self.memory.used_kb * 100.0 > self.memory.total_kb * USABLE_PERCENT
     }
 
     fn producer_count(&self) -> usize {
@@ -70,71 +66,96 @@ fn average_kb_per_producer(usages: &[MemoryUsage<'_>]) -> f64 {
         if can_ignore_full && usage.is_full() {
             continue;
         }
-        used_kb += usage.used_kb();
+        used_kb += usage.memory.used_kb;
         producer_count += usage.producer_count();
     }
     used_kb / producer_count.max(1) as f64
 }
 
-/// Returns a warning if the sets of any aggregator would not fit on the rest of its group. That is the case if its total
-/// memory exceeds the free memory of the whole group, so the one with the most is tested.
-pub(crate) fn memory_warning(group: &Name, aggregators: &[(&Name, &SetCopies)]) -> Option<Condition> {
-    let usages = memory_usages(aggregators);
-    if usages.len() < 2 {
-        return None;
+/// Returns a warning if an aggregator is nearly full, or if its producers would not fit on the undrained rest of its
+/// group. A producer needs room on one member, and counts as the average of those on its aggregator.
+pub(crate) fn memory_warning(
+    group: &Name,
+    aggregators: &[(&Name, &SetCopies)],
+    is_drained: impl Fn(&Name) -> bool,
+) -> Option<Condition> {
+    let mut usages = memory_usages(aggregators);
+    usages.sort_by(|left, right| left.memory.used_kb.total_cmp(&right.memory.used_kb));
+    let warning = |usage: &MemoryUsage<'_>, unfitting| {
+        let (group, aggregator) = (group.clone(), usage.aggregator.clone());
+        SetMemoryLow { group, aggregator, memory: usage.memory.into(), unfitting }.into()
+    };
+    if let Some(full) = usages.iter().rfind(|usage| usage.is_full()) {
+        return Some(warning(full, None));
     }
-    let largest = usages.iter().max_by(|left, right| {
-        left.memory.total_kb.total_cmp(&right.memory.total_kb).then(left.used_kb().total_cmp(&right.used_kb()))
-    })?;
-    let total_free_kb: f64 = usages.iter().map(|usage| usage.memory.free_kb).sum();
-    let needed_kb = largest.used_kb();
-    let room_kb = total_free_kb - largest.memory.free_kb;
-    if needed_kb <= room_kb {
-        return None;
-    }
-    let aggregator = largest.aggregator.clone();
-    Some(SetMemoryLow { group: group.clone(), aggregator, needed_kb, free_kb: room_kb }.into())
+    let available: Vec<_> = usages.iter().filter(|usage| !is_drained(usage.aggregator)).collect();
+    usages.iter().rev().find_map(|failing| {
+        let producers = failing.producer_count();
+        let kb_each = failing.memory.used_kb / producers as f64;
+        let others = available.iter().filter(|other| other.aggregator != failing.aggregator);
+        let room = others.map(|other| ((other.memory.total_kb - other.memory.used_kb) / kb_each) as usize);
+        let unfitting = producers.saturating_sub(room.reduce(usize::saturating_add)?);
+        (unfitting > 0).then(|| warning(failing, Some((unfitting, producers))))
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::agent::Collected;
+    use crate::controller::fakes::listing;
     use crate::util::MonoTime;
 
-    /// Returns the warning for two aggregators that each have 512 kB, of which `free_kb` are free.
-    fn warning_with(free_kb: f64) -> Option<SetMemoryLow> {
-        let memory = SetMemory { sets: 80, total_kb: 512.0, free_kb };
-        let mut copies = SetCopies::default();
-        copies.record(Collected { memory: Some(memory), ..Collected::default() }, MonoTime::ORIGIN);
-        let names = ["agg-1", "agg-2"].map(Name::from);
-        let aggregators = names.each_ref().map(|name| (name, &copies));
-        memory_warning(&"agg-[1-2]".into(), &aggregators).map(|warning| warning.details.get().cloned().unwrap())
+    /// Each member is its used memory, its total memory and its number of producers. Returns the aggregator of the
+    /// warning, and how many of its producers do not fit.
+    fn warning(members: &[(f64, f64, usize)], drained: &str) -> Option<(String, Option<usize>)> {
+        let member = |(index, &(used_kb, total_kb, producers)): (usize, &(f64, f64, usize))| {
+            let names: Vec<String> = (0..producers).map(|number| format!("n{number}")).collect();
+            let sets: Vec<(&str, &str)> = names.iter().map(|name| (name.as_str(), name.as_str())).collect();
+            let memory = Some(SetMemory { sets: producers as u64, total_kb, used_kb });
+            let mut copies = SetCopies::default();
+            copies.record(Collected { memory, ..listing(&sets, 1) }, MonoTime::ORIGIN);
+            (Name::from(format!("agg-{}", index + 1)), copies)
+        };
+        let members: Vec<_> = members.iter().enumerate().map(member).collect();
+        let members: Vec<_> = members.iter().map(|(name, copies)| (name, copies)).collect();
+        let found = memory_warning(&"agg".into(), &members, |name| *name == drained)?;
+        found
+            .details
+            .get::<SetMemoryLow>()
+            .map(|low| (low.aggregator.to_string(), low.unfitting.map(|(count, _)| count)))
     }
 
     #[test]
     fn warning_is_given_if_a_failover_would_run_out_of_memory() {
-        let warning = warning_with(192.0).unwrap();
-        assert_eq!((warning.group.as_str(), warning.aggregator.as_str()), ("agg-[1-2]", "agg-2"));
-        assert_eq!((warning.needed_kb, warning.free_kb), (320.0, 192.0));
-        assert!(warning_with(300.0).is_none());
+        assert_eq!(warning(&[(320.0, 512.0, 80); 2], ""), Some(("agg-2".into(), Some(32))));
+        assert_eq!(warning(&[(212.0, 512.0, 80); 2], ""), None);
     }
 
     #[test]
     fn warning_names_the_aggregator_whose_sets_do_not_fit_into_a_smaller_one() {
-        let warning = |sizes_kb: [(f64, f64); 2]| {
-            let copies = sizes_kb.map(|(total_kb, used_kb)| {
-                let memory = SetMemory { sets: 80, total_kb, free_kb: total_kb - used_kb };
-                let mut copies = SetCopies::default();
-                copies.record(Collected { memory: Some(memory), ..Collected::default() }, MonoTime::ORIGIN);
-                copies
-            });
-            let names = ["agg-1", "agg-2"].map(Name::from);
-            let found = memory_warning(&"agg-[1-2]".into(), &Vec::from_iter(names.iter().zip(&copies)))?;
-            found.details.get::<SetMemoryLow>().map(|low| low.aggregator.to_string())
-        };
-        assert_eq!(warning([(4096.0, 300.0), (512.0, 310.0)]).as_deref(), Some("agg-1"));
-        assert_eq!(warning([(512.0, 310.0), (4096.0, 300.0)]).as_deref(), Some("agg-2"));
-        assert_eq!(warning([(4096.0, 200.0), (512.0, 210.0)]), None);
+        let named = |members: [(f64, f64, usize); 2]| warning(&members, "").map(|(name, _)| name);
+        assert_eq!(named([(300.0, 4096.0, 80), (310.0, 512.0, 80)]).as_deref(), Some("agg-1"));
+        assert_eq!(named([(310.0, 512.0, 80), (300.0, 4096.0, 80)]).as_deref(), Some("agg-2"));
+        assert_eq!(named([(200.0, 4096.0, 80), (210.0, 512.0, 80)]), None);
+    }
+
+    #[test]
+    fn producer_needs_its_room_on_one_member() {
+        assert_eq!(warning(&[(100.0, 160.0, 1); 3], ""), Some(("agg-3".into(), Some(1))));
+        assert_eq!(warning(&[(100.0, 160.0, 10); 3], ""), None);
+    }
+
+    #[test]
+    fn drained_member_offers_no_room() {
+        let members = [(100.0, 160.0, 10), (100.0, 160.0, 10), (0.0, 160.0, 0)];
+        assert_eq!(warning(&members, ""), None);
+        assert_eq!(warning(&members, "agg-3"), Some(("agg-2".into(), Some(4))));
+    }
+
+    #[test]
+    fn sole_aggregator_gets_the_warning_only_if_it_is_nearly_full() {
+        assert_eq!(warning(&[(300.0, 312.0, 3)], ""), Some(("agg-1".into(), None)));
+        assert_eq!(warning(&[(187.0, 312.0, 3)], ""), None);
     }
 }

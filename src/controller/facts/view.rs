@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::contact::Contact;
 use super::responsiveness::Responsiveness;
 use crate::controller::facts::refusing_policies::RefusingPolicies;
+use crate::ldmsd::status::SetMemory;
 use crate::ldmsd::{Observation, StoreStatistics};
 use crate::placement::{Load, Weight};
 use crate::report::DownReason;
@@ -53,6 +54,8 @@ pub(in crate::controller) struct DaemonView {
     pub(in crate::controller) producers: BTreeMap<Name, ProducerView>,
     /// The message counts of the subscriptions at the last survey, for the status. No decision depends on it.
     pub(in crate::controller) subscriptions: Vec<Subscribed>,
+    /// The memory for metric sets at the last survey, for the status.
+    pub(in crate::controller) set_memory: Option<SetMemory>,
     /// The derived containers at the last survey, for the status.
     pub(in crate::controller) containers: Vec<DerivedContainer>,
 }

@@ -6,7 +6,7 @@ use std::iter::successors;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::config::model::{SetIdentity, Ticks};
+use crate::config::model::{Routes, SetIdentity, Ticks};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::data_health::{GapEstimate, newest_arrived};
 use crate::controller::facts::copies::{SetCopies, SetCopy};
@@ -88,6 +88,10 @@ impl LastDelivery {
         // An aggregator does not report which sampler a set comes from.
         let samplers = LazyCell::new(|| samplers_by_set(state));
 
+        let routes = Routes::of(&state.site.cluster, &state.site.relations);
+        // No updater selects the members of a set group, and yet they are fetched.
+        let was_fetched = |set: &str| self.copies.newest(set).is_some_and(|copy| copy.sampled_at.is_some());
+
         let mut held: HashMap<&Name, Vec<_>> = HashMap::new();
         for (set, copy) in copies.all() {
             held.entry(&copy.producer).or_default().push((set, copy));
@@ -103,7 +107,9 @@ impl LastDelivery {
             };
             let offered = LazyCell::new(|| offered_by(state, group, producer));
             for (set, copy) in copies {
-                if !copy.is_ready || copy.sampled_at.is_none() {
+                let is_left_out =
+                    routes.is_pulled(group, producer, copy.identity(set)) == Some(false) && !was_fetched(set);
+                if !copy.is_ready || copy.sampled_at.is_none() || is_left_out {
                     continue;
                 }
                 let sampler = if upstream.is_some() { samplers.get(&**set).copied() } else { Some(source) };

@@ -18,7 +18,7 @@ use crate::report::Moving;
 use crate::report::catalog::collection::CollectionObstacle;
 use crate::report::catalog::severity::GRACE_PERIOD;
 use crate::report::status::{
-    AgeBucket, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, UncollectedReason,
+    AgeBucket, Aggregator, DaemonState, Drained, Group, MemoryUse, Newest, Uncollected, UncollectedReason,
 };
 use crate::util::time::{micros, millis};
 use crate::util::{Name, NameSet, Now};
@@ -119,6 +119,7 @@ impl GroupPlanner {
             drained: self.drain_status(context, name),
             weight_percent: context.site.cluster.workload_of(name).weight.percent(),
             sets: view.map_or(0, |view| count_sets(context, view)),
+            set_memory: context.views.up(name).and_then(|view| view.set_memory).map(MemoryUse::from),
             load_bytes_per_s: load.filter(|_| context.views.is_up(name)).map(|load| load.weight.bytes_per_s()),
             producers: self.state.owned_by(name).cloned().collect(),
             newest: view.and_then(|view| sample_ages(view).min()).map(to_status),
@@ -223,6 +224,9 @@ fn health_since_ms(view: &DaemonView, now: Now) -> Option<u64> {
 /// Counts the metric sets that an aggregator collects.
 fn count_sets(context: PlanContext<'_>, aggregator: &DaemonView) -> usize {
     let with_sets = aggregator.producers.iter().filter(|(_, view)| view.state().has_sets());
+    if context.group.updaters.iter().any(|updater| !updater.sets.is_empty()) {
+        return with_sets.map(|(_, view)| view.ready).sum();
+    }
     // A share (one part of a split sampler) offers all sets of the sampler, but only its own are collected.
     with_sets.map(|(producer, view)| context.share(producer).map_or(view.offered, |share| share.sets.len())).sum()
 }

@@ -77,6 +77,8 @@ pub enum ChangeKind {
     SetsUncollected,
     /// Metric sets that a group stores now would no longer be stored there.
     SetsUnstored,
+    /// A group would fetch a metric set less often than it is sampled.
+    SetsThinned,
 }
 
 /// What follows from a change, besides lost samples.

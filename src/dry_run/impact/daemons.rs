@@ -34,13 +34,14 @@ impl Comparison<'_> {
                 self.changes
                     .record([name], change.causing(needs_restart.then_some(Consequence::NewStartupFileRequired)));
             }
+            let is_same_process = is.is_reached_at_other_port_of(was);
             let change = match (was.address(), is.address()) {
                 (was, is) if was == is => continue,
                 (_, None) => Change::new(ChangeKind::ManagementEnded, Loss::Nothing, "no longer managed by maestro")
                     .causing([Consequence::KeepsRunning]),
                 (None, _) => Change::new(ChangeKind::ManagementStarted, Loss::Nothing, "now managed by maestro"),
                 _ => Change::new(ChangeKind::AddressChanged, Loss::Nothing, "the address or authentication is changed")
-                    .causing([Consequence::OldAddressInUse]),
+                    .causing((!is_same_process).then_some(Consequence::OldAddressInUse)),
             };
             self.changes.record([name], change);
         }

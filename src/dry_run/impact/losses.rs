@@ -9,7 +9,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::config::model::{AggregatorGroup, Coverage, Pace, Plugin, Updater, UpdaterMode};
+use crate::config::model::{AggregatorGroup, Pace, Plugin, Updater, UpdaterMode};
 use crate::desired::IndexedCluster;
 use crate::dry_run::MoveLosses;
 use crate::ldmsd::timing::{CONNECT_TIME, SETTLING_TIME};
@@ -60,26 +60,6 @@ impl fmt::Display for Loss {
 /// Returns the shortest time for which any sampler buffers its samples. A slower updater misses some.
 pub(super) fn buffered_us(site: &IndexedCluster) -> u64 {
     shortest_us(site, Plugin::buffered_samples)
-}
-
-/// Returns the first updater on the way of a daemon's metric set that fetches less often than every `buffered_us`, and
-/// its group.
-pub(super) fn slower_updater<'s>(
-    site: &'s IndexedCluster,
-    daemon: &'s Name,
-    (set, schema): (&str, &str),
-    buffered_us: u64,
-) -> Option<(&'s Name, &'s Updater)> {
-    let mut groups = Vec::from_iter(site.groups_downstream_of([daemon]));
-    groups.sort_by_key(|group| site.relations.level_of(group));
-    groups.into_iter().find_map(|group| {
-        let updaters = site.cluster.groups[group].updaters.iter();
-        let selecting = updaters.filter(|updater| Coverage::of(updater).is_none_or(|sets| sets.may_fetch(set, schema)));
-        // The other modes follow the sampler.
-        let tick_us = |updater: &Updater| positive_us(&updater.interval).filter(|_| updater.mode == UpdaterMode::Pull);
-        let fastest = selecting.min_by_key(|updater| tick_us(updater))?;
-        (tick_us(fastest)? > buffered_us).then_some((group, fastest))
-    })
 }
 
 /// Returns the shortest time that any sampler needs to take `samples(plugin)` samples.

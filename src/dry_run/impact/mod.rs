@@ -13,11 +13,14 @@ mod objects;
 mod offsets;
 mod plugins;
 mod producers;
+mod skips;
 mod stores;
+mod summary;
 mod takeover;
 #[cfg(test)]
 mod tests;
 mod unchecked;
+mod updaters;
 mod values;
 
 use std::cmp::Reverse;
@@ -26,6 +29,7 @@ use std::sync::Arc;
 
 pub use self::change::{Change, ChangeKind, Consequence, Object, ObjectKind, OptionChange, OptionValues};
 pub use self::losses::Loss;
+pub use self::summary::summarize;
 pub use self::takeover::{Remark, RemarkKind, Takeover, predict_takeover};
 use crate::config::model::Cluster;
 use crate::controller::match_renamed_groups;
@@ -42,6 +46,10 @@ pub fn predict_changes(
     after: Cluster,
     running: Option<&BTreeMap<Name, PlacementInput>>,
 ) -> Vec<Change> {
+    let selecting = [&before, &after].map(|cluster| {
+        let updaters = cluster.groups.values().flat_map(|group| &group.updaters);
+        updaters.filter(|updater| updater.producers != [".*"]).map(|updater| updater.name.clone()).collect()
+    });
     let [before, after] = &[before, after].map(|cluster| IndexedCluster::of(Arc::new(cluster).resolved_for_daemons()));
     let groups = before.cluster.groups.iter().map(|(name, group)| (name, group.aggregators.as_slice()));
     let mut comparison = Comparison {
@@ -49,6 +57,7 @@ pub fn predict_changes(
         after,
         predecessors: match_renamed_groups(&after.cluster, groups),
         renamed: NameSet::default(),
+        selecting,
         changes: Changes::default(),
     };
     comparison.compare_daemons();
@@ -80,6 +89,8 @@ struct Comparison<'a> {
     predecessors: BTreeMap<&'a Name, &'a Name>,
     /// The old and new names of renamed daemons, which count as neither added nor removed.
     renamed: NameSet,
+    /// The updaters for which the files give `producers`, before and after the change.
+    selecting: [NameSet; 2],
     changes: Changes,
 }
 

@@ -1,20 +1,23 @@
 //! Compares the objects of the daemons that both configurations have, by the commands that an empty daemon would be
 //! sent. Then predicts the consequences of each added, removed or changed object.
 
-use std::collections::BTreeMap;
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, HashSet};
 use std::fmt::Display;
 use std::time::Duration;
 
 use itertools::Itertools;
 
 use super::plugins::Configs;
+use super::skips::{self, NewSkips};
+use super::updaters::Updaters;
 use super::{
     Change, ChangeKind, Comparison, Consequence, Loss, Object, OptionChange, OptionValues, Options, differing, losses,
     stores, unchecked,
 };
-use crate::config::model::{Pushing, Routes, Updater};
+use crate::config::model::{Pushing, Routes, Skip};
 use crate::desired::{
-    self, Advertising, DaemonConfig, IndexedCluster, LastApplied, Roles, Step, Subject, Withheld, changes,
+    self, Advertising, DaemonConfig, IndexedCluster, LastApplied, ListenWanted, Roles, Step, Subject, Withheld, changes,
 };
 use crate::ldmsd::{Attribute, LdmsVersion, Numbering, Observation, Verb};
 use crate::util::secrets::{HIDDEN, hide, is_secret, values_in};
@@ -29,6 +32,10 @@ impl Comparison<'_> {
     pub(super) fn compare_objects(&mut self) {
         let Comparison { before, after, .. } = *self;
         let sites = [before, after];
+        let [routes_before, routes] = &sites.map(|site| Routes::of(&site.cluster, &site.relations));
+        let new_skips = NewSkips::between(Some(routes_before), routes);
+        let (mut told_for_daemon, mut told_for_all) = (HashSet::new(), HashSet::new());
+        let knows_all_sets = LazyCell::new(|| unchecked::knows_all_sets(after));
         // Daemons in the same groups whose own definitions are unchanged change alike, so only one of them is compared.
         let mut alike: BTreeMap<_, Vec<&Name>> = BTreeMap::new();
         for daemon in after.cluster.daemons.keys() {
@@ -46,36 +53,30 @@ impl Comparison<'_> {
                         Vec::from_iter(relations.groups_above(daemon)),
                     )
                 });
-                alike.entry(((was != is).then_some(daemon), groups, is_managed)).or_default().push(daemon);
+                alike
+                    .entry(((was != is).then_some(daemon), groups, is_managed, new_skips.of_daemon(daemon)))
+                    .or_default()
+                    .push(daemon);
             }
         }
         for daemons in alike.values() {
-            let [mut was, is] = sites.map(|site| config(site, daemons[0]));
-            // Updaters are numbered across the whole YAML file. A different number is not a change.
-            for (was, is) in was.updaters.iter_mut().zip(&is.updaters) {
-                was.updater.name.clone_from(&is.name);
-            }
+            let [was, is] = self.configs_of(daemons[0]);
+            let groups = sites.map(|site| site.relations.group_of(daemons[0]));
+            let [updaters_before, updaters] =
+                sites.map(|site| site.group_of(daemons[0]).map(Updaters::of).unwrap_or_default());
+            let successors = updaters_before.successors(&updaters);
+            let drops_sets = LazyCell::new(|| {
+                groups[0]
+                    .zip(groups[1])
+                    .is_some_and(|(previous, group)| routes.drops_sets(group, routes_before, previous))
+            });
             let configs = Configs { was: &was, is: &is };
             let withheld = [LdmsVersion::V44, LdmsVersion::V45]
                 .map(|version| is.clone().withhold_hazards(version, &Observation::default(), &LastApplied::default()));
-            let was = objects(configs.was);
-            let mut is = objects(configs.is);
-            let mut pairs = Vec::new();
-            for (object, options) in &was {
-                // A removed plugin counts as renamed if a plugin with the same options is added.
-                let is_alike = |other: &Subject, now: &mut Options| {
-                    matches!((object, other), (Subject::Plugin(_), Subject::Plugin(_)))
-                        && !was.contains_key(other)
-                        && differing(options, now).iter().all(|option| *option == "instance")
-                };
-                pairs.push((
-                    object,
-                    Some(options),
-                    is.remove_entry(object).or_else(|| is.extract_if(.., is_alike).next()),
-                ));
-            }
-            pairs.extend(is.iter().map(|(object, options)| (object, None, Some((object.clone(), options.clone())))));
-            for (object, was, now) in pairs {
+            let [mut were, mut are] = [configs.was, configs.is].map(objects);
+            updaters_before.name_sources(&mut were, &updaters, &self.selecting[0]);
+            updaters.name_sources(&mut are, &updaters_before, &self.selecting[1]);
+            for (object, was, now) in pair(&were, are, &successors) {
                 let is_now = |each: &Withheld| now.as_ref().is_some_and(|(now, _)| each.covers(now, configs.is));
                 let withheld = match withheld.each_ref().map(|objects| objects.iter().any(is_now)) {
                     [true, true] => Some(Consequence::Withheld),
@@ -83,14 +84,34 @@ impl Comparison<'_> {
                     [false, true] => Some(Consequence::WithheldOnLdms45),
                     [false, false] => None,
                 };
-                let is_edited = was.zip(now.as_ref()).is_some_and(|(was, (_, is))| was != is);
-                let drops_sets = matches!(object, Subject::Updater(_)) && is_edited && self.drops_sets(daemons[0]);
-                let knows_sets = matches!(object, Subject::Updater(_)) && is_edited && unchecked::knows_all_sets(after);
-                let edit = Edit { object, was, now: now.as_ref(), withheld, drops_sets, knows_sets };
-                if edit.follows_policies(configs) || self.follows_aggregator(edit) {
+                let mut edit = Edit { withheld, ..Edit::new(&object, was.as_ref(), now.as_ref()) };
+                if edit.is_void() || edit.follows_policies(configs) || self.follows_aggregator(edit) {
                     continue;
                 }
+                let skips = match (&object, &now, groups[1]) {
+                    (Subject::Updater(name), Some(_), Some(group)) if was.is_some() => {
+                        let interval = updaters.get(name).map(|updater| updater.interval.in_units());
+                        new_skips.of_updater(group, &interval.unwrap_or_default())
+                    }
+                    (_, Some((Subject::Plugin(name), _)), _) => new_skips.of_plugin(daemons[0], name),
+                    _ => Vec::new(),
+                };
+                edit.skips = &skips;
+                let label;
+                if let Subject::Updater(name) = &object {
+                    label = if now.is_some() { &updaters } else { &updaters_before }.describe(name);
+                    edit.label = Some(&label);
+                    edit.drops_sets = was.is_some() && *drops_sets;
+                    edit.knows_sets = *knows_all_sets;
+                    edit.knows_intervals = edit.knows_sets;
+                }
                 let mut changes = Vec::from_iter(object_change(after, daemons[0], configs, edit));
+                if changes.iter().any(|change| change.consequences.contains(&Consequence::SamplesSkipped)) {
+                    match object {
+                        Subject::Updater(_) => told_for_all.extend(skips.iter().cloned()),
+                        _ => told_for_daemon.extend(daemons.iter().copied().cartesian_product(skips.iter().cloned())),
+                    }
+                }
                 if let Some(plugin) = edit.unloaded_plugin().filter(|_| after.cluster.is_managed(daemons[0])) {
                     changes.extend(configs.reader_reloads(after, daemons[0], plugin));
                 }
@@ -99,6 +120,21 @@ impl Comparison<'_> {
                 }
             }
         }
+        new_skips.record(&mut self.changes, |daemon, skip| {
+            told_for_all.contains(skip) || told_for_daemon.contains(&(daemon, skip.clone()))
+        });
+    }
+
+    /// Returns the desired state of a daemon before and after the change. If maestro moves to a port on which the daemon
+    /// already listens, both include the listener that maestro uses, which is otherwise taken for granted.
+    fn configs_of(&self, name: &Name) -> [DaemonConfig; 2] {
+        let [was, is] = [self.before, self.after].map(|site| &site.cluster.daemons[name]);
+        [(self.before, was), (self.after, is)].map(|(site, daemon)| {
+            let mut config = config(site, name);
+            let control = daemon.control_endpoint().filter(|_| is.is_reached_at_other_port_of(was));
+            config.listens.extend(control.map(|endpoint| ListenWanted::at(daemon, endpoint)));
+            config
+        })
     }
 
     /// Returns whether an edit removes an advertiser together with its aggregator, which is reported instead.
@@ -110,13 +146,32 @@ impl Comparison<'_> {
         self.before.relations.aggregator_at(host, port).is_some()
             && self.after.relations.aggregator_at(host, port).is_none()
     }
+}
 
-    /// Returns whether the group of an aggregator stops fetching a metric set that is still sampled.
-    fn drops_sets(&self, aggregator: &Name) -> bool {
-        let [before, after] = [self.before, self.after].map(|site| Routes::of(&site.cluster, &site.relations));
-        let groups = self.after.relations.group_of(aggregator).zip(self.before.relations.group_of(aggregator));
-        groups.is_some_and(|(group, group_before)| after.drops_sets(group, &before, group_before))
+/// An object with its old options, and with its new name and options.
+type Pair = (Subject, Option<Options>, Option<(Subject, Options)>);
+
+/// Pairs the old objects of a daemon with the new ones. An updater that has a successor takes its name.
+fn pair(was: &Objects, mut is: Objects, successors: &BTreeMap<&Name, &Name>) -> Vec<Pair> {
+    let mut pairs = Vec::new();
+    for (object, options) in was {
+        let options = options.clone();
+        if let Subject::Updater(name) = object {
+            let now = successors.get(name).and_then(|name| is.remove_entry(&Subject::Updater((*name).clone())));
+            pairs.push((now.as_ref().map_or(object, |(successor, _)| successor).clone(), Some(options), now));
+            continue;
+        }
+        // A removed plugin counts as renamed if a plugin with the same options is added.
+        let is_alike = |other: &Subject, now: &mut Options| {
+            matches!((object, other), (Subject::Plugin(_), Subject::Plugin(_)))
+                && !was.contains_key(other)
+                && differing(&options, now).iter().all(|option| *option == "instance")
+        };
+        let now = is.remove_entry(object).or_else(|| is.extract_if(.., is_alike).next());
+        pairs.push((object.clone(), Some(options), now));
     }
+    pairs.extend(is.into_iter().map(|(object, options)| (object.clone(), None, Some((object, options)))));
+    pairs
 }
 
 /// The options of one object before and after a change. `now` also has the object's new name.
@@ -131,9 +186,24 @@ struct Edit<'a> {
     drops_sets: bool,
     /// Whether `drops_sets` covers all metric sets.
     knows_sets: bool,
+    /// The samples that the change causes to be skipped.
+    skips: &'a [Skip<'a>],
+    /// Whether `skips` covers all metric sets.
+    knows_intervals: bool,
+    /// What to call the object instead of its name.
+    label: Option<&'a str>,
 }
 
 impl<'a> Edit<'a> {
+    fn new(object: &'a Subject, was: Option<&'a Options>, now: Option<&'a (Subject, Options)>) -> Edit<'a> {
+        let (drops_sets, knows_sets, knows_intervals) = Default::default();
+        Edit { object, was, now, withheld: None, drops_sets, knows_sets, skips: &[], knows_intervals, label: None }
+    }
+
+    fn is_void(self) -> bool {
+        self.was.zip(self.now).is_some_and(|(was, (object, is))| object == self.object && was == is)
+    }
+
     /// Returns whether the edit adds or removes a store together with its policies, which are reported instead.
     fn follows_policies(self, configs: Configs<'_>) -> bool {
         let Subject::Plugin(name) = self.object else { return false };
@@ -164,10 +234,16 @@ pub(super) fn found_object_change(
     was: Option<&Options>,
     is: Options,
     drops_sets: bool,
+    new_skips: &NewSkips<'_>,
 ) -> Option<Change> {
     // The daemon's version has already decided what is withheld or cannot be reloaded.
     let unrestricted = &DaemonConfig::default();
-    let edit = Edit { object, was, now: Some(&(object.clone(), is)), withheld: None, drops_sets, knows_sets: true };
+    let skips = match object {
+        Subject::Plugin(name) if interval_us(&is) < was.and_then(interval_us) => new_skips.of_plugin(daemon, name),
+        _ => Vec::new(),
+    };
+    let now = (object.clone(), is);
+    let edit = Edit { drops_sets, knows_sets: true, skips: &skips, ..Edit::new(object, was, Some(&now)) };
     object_change(site, daemon, Configs { was: unrestricted, is: unrestricted }, edit)
 }
 
@@ -206,7 +282,6 @@ fn object_change(site: &IndexedCluster, daemon: &Name, configs: Configs<'_>, edi
         }
     };
     let for_store = was.zip(now).and_then(|(was, (_, is))| stores::assess(site, daemon, object, was, is));
-    let slower = was.zip(now).and_then(|(was, (_, is))| outpaced_updater(site, daemon, object, was, is));
     let (mut loss, mut consequences) = match edit.unloaded_plugin() {
         // The daemon starts from a generated file, and nothing changes it while it runs.
         _ if !site.cluster.is_managed(daemon) => (Loss::Nothing, vec![Consequence::NewStartupFileRequired]),
@@ -215,6 +290,7 @@ fn object_change(site: &IndexedCluster, daemon: &Name, configs: Configs<'_>, edi
             (Loss::Data, vec![Consequence::StorageEnds])
         }
         _ if edit.drops_sets => (Loss::Data, vec![Consequence::CollectionEnds]),
+        _ if now.is_none() && edit.knows_sets => (Loss::Nothing, Vec::new()),
         Some(plugin) => {
             let effects = for_store.or_else(|| assess(site, daemon, object, was, now))?;
             configs.assess_unload(plugin, now.is_none(), effects)
@@ -224,8 +300,15 @@ fn object_change(site: &IndexedCluster, daemon: &Name, configs: Configs<'_>, edi
     let is_applied = site.cluster.is_managed(daemon)
         && edit.withheld != Some(Consequence::Withheld)
         && !consequences.contains(&Consequence::RestartRequired);
-    let slower = slower.filter(|_| is_applied);
-    if slower.is_some() {
+    let skipping = skips::sentence(edit.skips).filter(|_| is_applied);
+    let may_skip = matches!(object, Subject::Updater(_))
+        && is_applied
+        && loss != Loss::Data
+        && !edit.knows_intervals
+        && was
+            .zip(now)
+            .is_some_and(|(was, (_, is))| interval_us(is) > interval_us(was).max(Some(losses::buffered_us(site))));
+    if skipping.is_some() || may_skip {
         loss = Loss::Data;
         consequences.push(Consequence::SamplesSkipped);
     } else if let Some((was, (_, is))) = was.zip(now).filter(|_| is_applied && loss != Loss::Data)
@@ -241,33 +324,20 @@ fn object_change(site: &IndexedCluster, daemon: &Name, configs: Configs<'_>, edi
         object: Some(Object::of(object)?),
         new_names: new_name.into_iter().collect(),
         options,
-        ..Change::new(kind, loss, &format!("{object} {predicate}"))
+        ..Change::new(
+            kind,
+            loss,
+            &format!("{} {predicate}", edit.label.map_or_else(|| object.to_string(), str::to_owned)),
+        )
     };
     let is_harmless_edit = kind != ChangeKind::ObjectAdded && consequences.is_empty();
     if is_harmless_edit || matches!(loss, Loss::Unknown | Loss::Samples(_) | Loss::QueuedRows) {
         change = change.stating_loss();
     }
-    if let Some((group, updater)) = slower {
-        let interval = updater.interval.in_units();
-        change.text = format!("{} Updater {} of {group} fetches only every {interval}.", change.text, updater.name);
+    if let Some(sentence) = skipping {
+        change.text = format!("{} {sentence}", change.text);
     }
     Some(change.causing(consequences))
-}
-
-/// Returns an updater that cannot keep up with a plugin whose interval gets shorter, and its group.
-fn outpaced_updater<'s>(
-    site: &'s IndexedCluster,
-    daemon: &'s Name,
-    object: &Subject,
-    was: &Options,
-    is: &Options,
-) -> Option<(&'s Name, &'s Updater)> {
-    let sampled_us =
-        interval_us(is).filter(|us| matches!(object, Subject::Plugin(_)) && Some(*us) < interval_us(was))?;
-    let text = |option: &str| is.get(option).map(String::as_str);
-    let buffered = text("set_array_card").and_then(|card| card.parse().ok()).unwrap_or(1);
-    let set = (text("instance").unwrap_or_default(), text("schema").or(text("plugin")).unwrap_or_default());
-    losses::slower_updater(site, daemon, set, sampled_us.saturating_mul(buffered))
 }
 
 fn interval_us(options: &Options) -> Option<u64> {
@@ -321,11 +391,6 @@ fn assess(
         }
         (Updater(_), Some(old), Some(new)) if unchecked::pushing(site, daemon, old, new) == Pushing::Never => {
             (Loss::Data, Some(Consequence::NeverPushed))
-        }
-        (Updater(_), ..)
-            if is.and_then(interval_us) > was.and_then(interval_us).max(Some(losses::buffered_us(site))) =>
-        {
-            (Loss::Data, Some(Consequence::SamplesSkipped))
         }
         (Plugin(_), _, Some(new)) if samples && !new.contains_key("interval") => {
             (Loss::Data, Some(Consequence::SamplingEnds))

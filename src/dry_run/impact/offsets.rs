@@ -1,5 +1,8 @@
 //! Names the written offsets that maestro replaces. The other changes show only the offsets in use.
 
+use std::cell::LazyCell;
+
+use super::updaters::Updaters;
 use super::{Change, ChangeKind, Comparison, Loss, Object, OptionChange, OptionValues};
 use crate::config::model::Updater;
 use crate::desired::Subject;
@@ -14,7 +17,9 @@ impl Comparison<'_> {
                 let mut before = previous.into_iter().flat_map(|previous| &previous.updaters);
                 before.all(|was| (&was.offset, &was.displaced_offset) != (&updater.offset, &updater.displaced_offset))
             };
-            for change in group.updaters.iter().filter(is_new).filter_map(displacement) {
+            let updaters = LazyCell::new(|| Updaters::of(group));
+            let displaced = group.updaters.iter().filter(|updater| updater.displaced_offset.is_some()).filter(is_new);
+            for change in displaced.filter_map(|updater| displacement(updater, &updaters.describe(&updater.name))) {
                 self.changes.record(&group.aggregators, change);
             }
         }
@@ -22,9 +27,9 @@ impl Comparison<'_> {
 }
 
 /// Returns `None` unless maestro replaces the written offset of an updater.
-pub(super) fn displacement(updater: &Updater) -> Option<Change> {
+pub(super) fn displacement(updater: &Updater, label: &str) -> Option<Change> {
     let subject = Subject::Updater(updater.name.clone());
-    let summary = format!("{subject} {}", updater.describe_displacement()?);
+    let summary = format!("{label} {}", updater.describe_displacement()?);
     let [old, new] = [&updater.displaced_offset, &updater.offset].map(|offset| offset.as_ref().map(Interval::in_units));
     Some(Change {
         object: Object::of(&subject),

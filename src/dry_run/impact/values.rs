@@ -54,7 +54,8 @@ impl Comparison<'_> {
         };
         let values = is_uniform.then(|| OptionValues { old: Some(old.clone()), new: Some(new.clone()) });
         change.options.push(OptionChange { name: option.to_owned(), values });
-        change.text = change.text.replacen(". ", &format!(" ({text}). "), 1);
+        let end = change.text.find(". ").unwrap_or(change.text.len() - 1);
+        change.text.insert_str(end, &format!(" ({text})"));
         change
     }
 

@@ -274,6 +274,12 @@ fn add_group_gauges(all: &mut GaugeRegistry, groups: &[Group]) {
     each("aggregator_sets", "Metric sets that the aggregator is collecting from its producers", &|_, aggregator| {
         Some(aggregator.sets as f64)
     });
+    each("aggregator_set_memory_bytes", "Memory that the aggregator has for metric sets", &|_, aggregator| {
+        Some(aggregator.set_memory?.total_bytes as f64)
+    });
+    each("aggregator_set_memory_used_bytes", "Memory that the metric sets of the aggregator use", &|_, aggregator| {
+        Some(aggregator.set_memory?.used_bytes as f64)
+    });
     each(
         "aggregator_load_bytes_per_second",
         "Data rate of the metric sets that are assigned to the aggregator",

@@ -1,7 +1,7 @@
 // Shows the current conditions. Conditions with the same code fold into one line, which expands.
 
 import { groupBy } from "./data.js";
-import { fill, make, part, say, sign } from "./dom.js";
+import { fill, make, part, say, sayWithCode, sign } from "./dom.js";
 import { expandHostlist, splitHostlist } from "./hostlist.js";
 import { duration, figure, many, moment } from "./words.js";
 
@@ -84,7 +84,7 @@ function drawCondition(item, condition, nowMs) {
   const age = part(item, ".age");
   say(age, sinceMs ? `for ${duration(nowMs - sinceMs)}` : "");
   age.title = sinceMs ? `Since ${moment(sinceMs, nowMs)}` : "";
-  say(part(item, ".doing"), condition.doing);
+  sayWithCode(part(item, ".doing"), condition.doing);
 
   const allNames = part(item, ".all-names");
   allNames.hidden = shorten(names).omitted === 0;
@@ -110,7 +110,7 @@ function drawHeadline(item, { code, tone, what, names }, isHarmless) {
   say(part(item, ".omitted"), omitted ? `and ${figure(omitted)} more` : "");
   const beginsWithNames = names.count > 0 && what.startsWith(`${names.names} `) && omitted === 0;
   const message = beginsWithNames ? what.slice(names.names.length + 1) : what.replace(/^\d+(?= )/, figure);
-  say(part(item, ".what"), names.count > 0 && !beginsWithNames ? `\u2013 ${message}` : message);
+  sayWithCode(part(item, ".what"), names.count > 0 && !beginsWithNames ? `\u2013 ${message}` : message);
 }
 
 /**

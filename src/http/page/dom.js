@@ -11,6 +11,14 @@ export function say(element, text) {
   if (element.textContent !== text) element.textContent = text;
 }
 
+/** Sets a text of maestro, in which commands and keys stand between backticks. */
+export function sayWithCode(element, text) {
+  if (element.dataset.text === text) return;
+  element.dataset.text = text;
+  element.replaceChildren(...text.split(/`([^`\n]+)`/).map((piece, index) =>
+    index % 2 ? Object.assign(document.createElement("code"), { textContent: piece }) : piece));
+}
+
 /** Shows one of the shapes of index.html. */
 export function sign(parent, shape) {
   const use = part(parent, ".sign use");
@@ -45,10 +53,11 @@ export function sayLong(parent, text, most) {
   fill(parent, text ? [isLong ? "details" : "span"] : [], (tag) => tag, (tag) => {
     const element = document.createElement(tag);
     if (isLong) element.append(document.createElement("summary"), document.createElement("p"));
+    part(element, "summary")?.append(document.createElement("span"));
     return element;
   }, (element) => {
-    if (!isLong) return say(element, text);
-    say(part(element, "summary"), `${text.slice(0, most - 20)}…`);
-    say(part(element, "p"), text);
+    if (!isLong) return sayWithCode(element, text);
+    say(part(element, "summary span"), `${text.replaceAll("`", "").slice(0, most - 20)}…`);
+    sayWithCode(part(element, "p"), text);
   });
 }

@@ -1,21 +1,36 @@
 // Shows what has happened lately, the newest first.
 
 import { fill, make, part, say, sayLong, sign } from "./dom.js";
-import { moment } from "./words.js";
+import { many, moment } from "./words.js";
 
 const MOST = 12;
 const DAY_S = 86_400;
 
 /** For how long back events are asked for: no longer than it takes to have enough of them. */
 let since_s = DAY_S;
-export const eventsSince_s = () => (onlyWarnings() ? DAY_S : since_s);
+export const eventsSince_s = () => (onlyWarnings() || showsAll() ? DAY_S : since_s);
 
 const onlyWarnings = () => document.getElementById("only-warnings").checked;
+const showsAll = () => document.getElementById("all-events").checked;
+
+/** The lines below an event, as in `maestro_ctrl events`. */
+function effects({ is_warning, moves, uncollected, gap, is_loss_unknown }, now_ms) {
+  const time = (ms) => moment(ms, now_ms, "medium");
+  const moved = is_warning && moves ? moves : [];
+  return [
+    ...moved.map(({ from, to, producers }) => `${from} \u2192 ${to}: ${producers.names}`),
+    uncollected && `not collected: ${uncollected.names}`,
+    gap && `lost: ${is_loss_unknown ? "at least" : "about"} ${many(gap.samples, "sample")} from ${gap.samplers.names}, `
+      + `between ${time(gap.from_ms)} and ${time(gap.until_ms)}`,
+  ].filter(Boolean).join("\n");
+}
 
 /** Shows the newest events; of a `name` only if it is searched for. */
 export function drawEvents(events, now_ms, name) {
-  const newest = events.filter((event) => event.is_warning || event.gap || event.is_loss_unknown || !onlyWarnings()).slice(-MOST).reverse();
-  since_s = newest.length < MOST ? DAY_S : Math.ceil((now_ms - newest[MOST - 1].at_ms) / 1000) + 60;
+  const all = events.filter((event) => event.is_warning || event.gap || event.is_loss_unknown || !onlyWarnings()).reverse();
+  const newest = showsAll() ? all : all.slice(0, MOST);
+  since_s = all.length <= MOST || name ? DAY_S : Math.ceil((now_ms - all[MOST].at_ms) / 1000) + 60;
+  document.getElementById("all-events").closest("label").hidden = all.length <= MOST && !showsAll();
   const section = document.getElementById("events");
   section.hidden = false;
   say(part(section, "h2"), name ? `Recent events for ${name}` : "Recent events");
@@ -30,5 +45,6 @@ export function drawEvents(events, now_ms, name) {
     part(row, ".resolved").hidden = !event.is_resolved;
     say(part(row, "time"), moment(event.at_ms, now_ms, "medium"));
     sayLong(part(row, ".text"), event.text, 160);
+    sayLong(part(row, ".effects"), effects(event, now_ms), 400);
   });
 }

@@ -63,7 +63,7 @@ const amount = (number) => (number < 10 ? String(Math.round(number * 10) / 10) :
 
 /** `words` say how the aggregator is, for its tooltip and for screen readers. */
 function drawAggregator(tile, one, missing, of_share, words, load) {
-  const { tone, word } = one.drained ? drained(one.drained) : {
+  const { tone, word } = one.drained ? drained(one.drained, one.state) : {
     up: missing
       ? { tone: "warning", word: `${many(missing, "producer")} not collected` }
       : { tone: "well", word: load },
@@ -77,10 +77,14 @@ function drawAggregator(tile, one, missing, of_share, words, load) {
   say(part(tile, "b"), one.name);
   say(part(tile, ".state"), word);
   part(tile, ".load").style.setProperty("--load", Math.min(of_share, 2));
-  const more = `${words}, ${many(one.producers.count, "producer")}, ${Math.round(of_share * 100)}% of its fair share`;
+  const { used_bytes, total_bytes } = one.set_memory ?? {};
+  const memory = total_bytes ? `, ${Math.floor((100 * used_bytes) / total_bytes)}% of its set memory used` : "";
+  const more = `${words}, ${many(one.producers.count, "producer")}, ${Math.round(of_share * 100)}% of its fair share${memory}`;
   say(part(tile, ".more"), more);
   part(tile, "a").title = `${one.name}: ${more}`;
 }
 
-const drained = ({ left }) =>
-  left ? { tone: "moving", word: `${many(left, "producer")} to hand over` } : { tone: "drained", word: "drained" };
+function drained({ left }, state) {
+  if (state.is === "down") return { tone: "drained", word: "drained, down" };
+  return left ? { tone: "moving", word: `${many(left, "producer")} to hand over` } : { tone: "drained", word: "drained" };
+}

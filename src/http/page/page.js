@@ -7,12 +7,14 @@ import { drawGrid, selectSquares } from "./grid.js";
 import { drawHierarchy } from "./hierarchy.js";
 import { listed, question } from "./nodes.js";
 import { drawStories, onTheWay } from "./story.js";
-import { drawTable } from "./table.js";
+import { drawTable, resetTable } from "./table.js";
 import { clock, spaced } from "./words.js";
 
-const PAUSE_MS = 2000;
-/** maestro may be restarted without an alarm on the wall. */
-const SILENCE_MS = 10_000;
+/** The status is requested this often, even while earlier requests are waiting. */
+const PAUSE_MS = 3000;
+/** Older data is marked. maestro may be restarted without an alarm on the wall. */
+const OLD_MS = 9000;
+const AGE_CHECK_MS = 500;
 
 /** The colours of the words with which `maestro_ctrl status` begins. */
 const TONES = { OK: "well", WARNING: "warning", CRITICAL: "alarm", UNKNOWN: "unknown" };
@@ -28,34 +30,81 @@ function searched() {
   }
 }
 
-/** What maestro said last, and when that was by the clock of this page. */
+/** What maestro said last, and when it was asked by the clock of this page. */
 let last;
+
+/** When the page was opened, or a spare last said that it knows nothing. */
+let unknownAt = Date.now();
+
+/** Why the latest request for the status has failed. */
+let failure = "";
+
+/** When the nodes and events on display were asked for, and when the request under way began, if there is one. */
+const details = { at: Date.now(), askedAt: 0 };
 
 /** What is searched for, and what maestro has told of it. */
 let found = { name: "", stories: [], nodes: [], trouble: "" };
 
+/** An answer of maestro that is an error, such as one about an unknown name. */
+class Refusal extends Error {}
+
 async function ask(path) {
-  const answer = await fetch(path, { cache: "no-store", signal: AbortSignal.timeout(20_000) });
-  if (!answer.ok) throw new Error((await answer.text()).slice(0, 200) || answer.statusText);
-  return answer.json();
+  const answer = await fetch(path, { cache: "no-store", signal: AbortSignal.timeout(OLD_MS) });
+  if (answer.ok) return answer.json();
+  const message = (await answer.text()).slice(0, 200) || answer.statusText;
+  throw answer.status < 500 ? new Refusal(message) : new Error(message);
 }
 
+const isOld = (at) => Date.now() - at > OLD_MS;
+
 async function refresh() {
+  const at = Date.now();
   try {
     const status = await ask("status");
-    if (status.words.verdict === "UNKNOWN") return drawUnknown(status);
-    last = { status, at: performance.now() };
+    failure = "";
+    // Answers can overtake each other. A time in the future is from before a step of the clock.
+    if (last && at < last.at && last.at <= Date.now()) return;
+    if (status.words.verdict === "UNKNOWN") {
+      unknownAt = at;
+      return drawUnknown(status);
+    }
+    last = { status, at };
     drawStatus(status);
+  } catch (error) {
+    failure = error.name === "TimeoutError" ? "" : error.message;
+    return;
+  }
+  await refreshDetails();
+}
+
+/** These take longer in a large cluster, so only one request is under way at a time. */
+async function refreshDetails() {
+  if (details.askedAt) return;
+  const at = (details.askedAt = Date.now());
+  try {
     drawGrid(await ask("nodes?alike=true"));
     await find();
     await showEvents();
-  } catch (error) {
-    if (!last || performance.now() - last.at > SILENCE_MS) drawSilence(error);
+    details.at = at;
+  } catch {
+    // `markOldData` says so if this lasts.
   }
+  if (details.askedAt === at) details.askedAt = 0;
+  markOldData();
+}
+
+function markOldData() {
+  if (isOld(Math.max(last?.at ?? 0, unknownAt))) {
+    // The request under way may never be answered.
+    details.askedAt = 0;
+    drawSilence();
+  }
+  element("old-details").hidden = !last || !isOld(details.at) || document.body.classList.contains("old");
 }
 
 async function showEvents() {
-  const name = found.stories.length ? `&name=${encodeURIComponent(found.name)}` : "";
+  const names = found.trouble ? found.stories.map(({ daemon }) => daemon).join() : found.name;
+  const name = found.stories.length ? `&name=${encodeURIComponent(names)}` : "";
   const events = await ask(`events?since_s=${eventsSince_s()}${name}`);
   drawEvents(events, last.status.at_ms, name && found.name);
 }
@@ -87,14 +136,16 @@ function drawUnknown({ words, assessment, cluster, at_ms }) {
   drawSummary(words, assessment, cluster, at_ms);
 }
 
-function drawSilence(error) {
-  const what = `the request to ${location.host} failed (${error.message})`;
+function drawSilence() {
+  const what = failure ? `the request to ${location.host} failed (${failure})` : `${location.host} does not answer`;
   const doing = "Collection continues without maestro, but failover does not. Check maestro and your connection to it.";
   const matter = { code: "", key: "silence", tone: "alarm", what, doing, names: { count: 0, names: "" } };
   const sentence = "maestro is not responding";
   const subtitle = last ? `Showing the last known status, from ${clock(new Date(last.status.at_ms))}` : "";
   document.body.classList.add("old");
-  drawSummary({ verdict: "CRITICAL", sentence }, { matters: [matter], by_code: [matter] }, subtitle);
+  const { matters, by_code } = last?.status.assessment ?? { matters: [], by_code: [] };
+  const assessment = { matters: [matter, ...matters], by_code: [matter, ...by_code] };
+  drawSummary({ verdict: "CRITICAL", sentence }, assessment, subtitle, last?.status.at_ms);
 }
 
 function drawFound(status) {
@@ -105,7 +156,7 @@ function drawFound(status) {
   drawHierarchy(status, onTheWay(found.stories));
 }
 
-/** Asks for what is searched for. */
+/** Asks for what is searched for. If maestro does not answer, the page keeps what it has. */
 async function find() {
   const name = searched();
   const answer = { name, stories: [], nodes: [], trouble: "" };
@@ -113,39 +164,51 @@ async function find() {
     if (listed(name)) answer.nodes = await ask(question(name));
     else if (name) answer.stories = await ask(`story?name=${encodeURIComponent(name)}`);
   } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
     answer.trouble = error.message;
+    answer.stories = await ask(`story?search=${encodeURIComponent(name)}`).catch(() => []);
   }
   // Another name may have been entered meanwhile.
   if (name !== searched()) return;
+  const isNew = name !== found.name;
   found = answer;
   if (last) drawFound(last.status);
+  if (isNew) reveal();
 }
 
-async function follow() {
-  const began = performance.now();
-  await refresh();
-  // A large cluster takes longer to tell: it is asked less often.
-  setTimeout(follow, PAUSE_MS + 4 * (performance.now() - began));
+/** What was found may be out of sight, and a screen reader is to read it. */
+function reveal() {
+  if (listed(found.name) && document.activeElement.closest("#nodes")) return;
+  const target = element(listed(found.name) ? "nodes-title" : found.name ? "found-title" : "name");
+  target.focus({ preventScroll: true });
+  target.closest("section, header").scrollIntoView({ block: "nearest" });
 }
+
+function showSearchedName() {
+  element("name").value = listed(searched()) ? "" : searched();
+}
+
+/** Returns a listener for an action of the user. If maestro does not answer, the next refresh catches up. */
+const onAction = (action) => () => last && action().catch(() => {});
 
 part(document, "form").addEventListener("submit", (event) => {
   event.preventDefault();
   location.hash = encodeURIComponent(element("name").value.trim());
 });
 
-addEventListener("hashchange", async () => {
-  element("name").value = listed(searched()) ? "" : searched();
-  const isFiltering = listed(searched()) && document.activeElement.closest("#nodes");
-  await find();
-  // What was found may be out of sight, and a screen reader is to read it.
-  if (!isFiltering) {
-    const target = element(listed(found.name) ? "nodes-title" : found.name ? "found-title" : "name");
-    target.focus({ preventScroll: true });
-    target.closest("section, header").scrollIntoView({ block: "nearest" });
-  }
-  if (last) await showEvents();
+addEventListener("hashchange", showSearchedName);
+addEventListener("hashchange", onAction(() => find().then(showEvents)));
+element("only-warnings").addEventListener("change", onAction(showEvents));
+element("all-events").addEventListener("change", onAction(showEvents));
+for (const link of document.querySelectorAll("#glance .bar a")) link.addEventListener("click", resetTable);
+
+// A browser slows the timers of a hidden page down.
+document.addEventListener("visibilitychange", () => {
+  markOldData();
+  refresh();
 });
 
-element("only-warnings").addEventListener("change", showEvents);
-
-follow();
+showSearchedName();
+refresh();
+setInterval(refresh, PAUSE_MS);
+setInterval(markOldData, AGE_CHECK_MS);

@@ -1,6 +1,6 @@
 // Shows what is searched for, with the way of its samples to the stores.
 
-import { fill, make, part, say } from "./dom.js";
+import { fill, make, part, say, sayWithCode } from "./dom.js";
 import { figure } from "./words.js";
 
 /** More daemons than this are for `maestro_ctrl status`. */
@@ -21,16 +21,16 @@ export function drawStories({ name, stories, trouble }) {
   const section = document.getElementById("found");
   section.hidden = !name;
   if (!name) return;
-  say(part(section, "h2"), title(name, stories, trouble));
+  sayWithCode(part(section, "h2"), title(name, stories, trouble));
   fill(part(section, "ul"), stories.slice(0, MOST), ({ daemon }) => daemon, () => make("story"), (item, story) => {
     drawStory(item, story);
     // The title says it already.
-    part(item, "h3").hidden = stories.length === 1;
+    part(item, "h3").hidden = stories.length === 1 && !trouble;
   });
 }
 
 function title(name, stories, trouble) {
-  if (trouble) return trouble;
+  if (trouble) return stories.length ? `Closest matches (${trouble.trim()})` : trouble;
   if (!stories.length) return `No daemon, producer or host matches ${name}`;
   if (stories.length > MOST) return `${name} (first ${MOST} of ${figure(stories.length)} daemons)`;
   return stories.length === 1 ? stories[0].about[0] : name;
@@ -39,7 +39,7 @@ function title(name, stories, trouble) {
 function drawStory(item, { daemon, state, about, ways }) {
   const [heading, ...more] = about;
   say(part(item, "h3"), heading);
-  say(part(item, ".about"), more.join("\n"));
+  sayWithCode(part(item, ".about"), more.join("\n"));
   fill(part(item, ".ways"), [...routes(ways).entries()], ([number]) => number, () => make("way"), (list, [, way]) => {
     const steps = [{ text: daemon, broken: state.is === "down" }, ...way.flatMap(inSteps)];
     fill(list, [...steps.entries()], ([number]) => number, () => document.createElement("li"), (element, [, one]) => {

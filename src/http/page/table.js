@@ -47,6 +47,8 @@ let shown = { nodes: [], error: "", nowMs: 0 };
 let sortColumn = "name";
 let isDescending = false;
 let page = 0;
+/** The list that `page` belongs to. */
+let pagedList = "";
 
 /**
  * Shows the nodes of a list such as `?down`, or hides the table if there is no list.
@@ -56,11 +58,18 @@ let page = 0;
  * @param {number} nowMs
  */
 export function drawTable(list, nodes, error, nowMs) {
-  if (list !== shown.list) page = 0;
+  // The page outlasts a look at one node.
+  if (list && list !== pagedList) [pagedList, page] = [list, 0];
   // `/nodes` has no filter for paused nodes.
   shown = { list, nodes: list === "?paused" ? nodes.filter((node) => node.paused) : nodes, error, nowMs };
   section.hidden = !list;
   if (list) redraw();
+}
+
+/** Drops the filter by name, and returns to the first page. */
+export function resetTable() {
+  nameFilter.value = "";
+  showPage(0);
 }
 
 function redraw() {

@@ -74,8 +74,9 @@ pub struct SetMemory {
     pub sets: u64,
     #[serde(rename = "mem_total_kb")]
     pub total_kb: f64,
-    #[serde(rename = "mem_free_kb")]
-    pub free_kb: f64,
+    /// Unlike the free memory, this is exact enough for a daemon with gigabytes: all figures have six digits.
+    #[serde(rename = "mem_used_kb")]
+    pub used_kb: f64,
 }
 
 impl Eq for SetMemory {}

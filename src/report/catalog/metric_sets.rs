@@ -3,6 +3,7 @@
 use super::declare::conditions;
 use super::wording::list;
 use crate::ldmsd::session::MAX_RESPONSE_MIB;
+use crate::report::status::MemoryUse;
 use crate::report::{Condition, Impact};
 use crate::util::words::{are, pluralize};
 use crate::util::{Name, NameSet};
@@ -352,16 +353,24 @@ conditions! {
             .object(aggregator)
     }
 
-    /// The metric sets of one aggregator would not fit on the rest of its group.
-    SET_MEMORY_LOW = SetMemoryLow { group: Name, aggregator: Name, needed_kb: f64, free_kb: f64 } => {
-        Condition::advisory(format!("{group} does not have enough set memory for a failover"))
-            .advice(format!(
-                "If {aggregator} fails, its metric sets need {needed_kb:.0} kB, but the other aggregators have \
-                 {free_kb:.0} kB free. Restart the aggregators one at a time with {MORE_MEMORY}."
-            ))
-            .resolution(format!("{group} has enough set memory for a failover"))
-            .in_group(group)
-            .object(group)
+    /// An aggregator is nearly full, or its producers would not fit on the rest of its group. In that case, `unfitting`
+    /// has the number of those without room, and the number of all.
+    SET_MEMORY_LOW = SetMemoryLow { group: Name, aggregator: Name, memory: MemoryUse, unfitting: Option<(usize, usize)> } => {
+        match unfitting {
+            Some((unfitting, all)) => Condition::advisory(format!("{group} does not have enough set memory for a failover"))
+                .advice(format!(
+                    "{aggregator} uses {memory}. If it fails, the other aggregators have no room for {unfitting} of its {}. \
+                     Restart the aggregators one at a time with {MORE_MEMORY}.",
+                    pluralize(*all, "producer")
+                )),
+            None => Condition::advisory(format!("the set memory of {aggregator} is nearly full")).advice(format!(
+                "It uses {memory}, so further metric sets may not be collected. Restart it with {MORE_MEMORY}."
+            )),
+        }
+        .resolution(format!("{group} has enough set memory"))
+        .in_group(group)
+        .on_aggregator(aggregator)
+        .object(group)
     }
 
     /// An aggregator does not complete the lookup of metric sets, and reports no reason.

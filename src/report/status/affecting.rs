@@ -1,7 +1,7 @@
 //! Finds the conditions that affect one daemon. `status NAME`, `nodes` and the web UI judge a daemon by them.
 
 use super::Status;
-use crate::config::model::{Cluster, Relations, StoragePolicy, schema_matcher};
+use crate::config::model::{Cluster, Passage, Relations, StoragePolicy, schema_matcher};
 use crate::desired::Subject;
 use crate::report::catalog::collection::{CollectionUnknown, ProducersNotCollected};
 use crate::report::catalog::daemon_settings::{CommandRejected, ConfigWithheld};
@@ -14,6 +14,11 @@ use crate::util::{HasVariable, Name, NameSet};
 impl Condition {
     pub(super) fn concerns(&self, daemon: &Name) -> bool {
         self.lists(daemon) || self.aggregator.as_ref() == Some(daemon)
+    }
+
+    /// Like [`Condition::concerns`], but not for a group that receives nothing of the daemon.
+    pub(super) fn affects(&self, daemon: &Name, passage: &Passage<'_>) -> bool {
+        self.concerns(daemon) && self.group.as_ref().is_none_or(|group| passage.has(group))
     }
 
     fn lists(&self, daemon: &Name) -> bool {
@@ -56,10 +61,10 @@ pub(super) fn on_the_way<'s>(
     cluster: &Cluster,
     relations: &Relations,
     status: &'s Status,
-    daemon: &Name,
+    (daemon, passage): (&Name, &Passage<'_>),
     aggregator: &Name,
 ) -> Vec<&'s Condition> {
-    let (way, broken_in) = way_from(cluster, relations, status, aggregator);
+    let (way, broken_in) = way_from(cluster, relations, status, passage, aggregator);
     let is_obstacle = |condition: &&Condition| {
         let Condition { code, object, policies, .. } = condition;
         let all =
@@ -79,25 +84,33 @@ pub(super) fn beyond_unmanaged<'s>(
     cluster: &Cluster,
     relations: &Relations,
     status: &'s Status,
-    daemon: &Name,
+    (daemon, passage): (&Name, &Passage<'_>),
 ) -> Vec<&'s Condition> {
     let common = |group: &Name| {
         let members = cluster.groups.get(group)?.aggregators.iter();
-        members.map(|member| on_the_way(cluster, relations, status, daemon, member)).reduce(|mut all, own| {
-            all.retain(|condition| own.iter().any(|other| other.id() == condition.id()));
-            all
-        })
+        members.map(|member| on_the_way(cluster, relations, status, (daemon, passage), member)).reduce(
+            |mut all, own| {
+                all.retain(|condition| own.iter().any(|other| other.id() == condition.id()));
+                all
+            },
+        )
     };
     relations
         .groups_above(daemon)
-        .filter(|group| status.unmanaged_note(group).is_some())
+        .filter(|group| passage.has(group) && status.unmanaged_note(group).is_some())
         .filter_map(common)
         .flatten()
         .collect()
 }
 
 /// Returns the current way from an aggregator to the stores, and the groups in which it ends early.
-fn way_from(cluster: &Cluster, relations: &Relations, status: &Status, aggregator: &Name) -> (Way, NameSet) {
+fn way_from(
+    cluster: &Cluster,
+    relations: &Relations,
+    status: &Status,
+    passage: &Passage<'_>,
+    aggregator: &Name,
+) -> (Way, NameSet) {
     let (mut way, mut broken_in) = (Way::default(), NameSet::default());
     let mut next = vec![aggregator];
     while let Some(daemon) = next.pop() {
@@ -105,7 +118,7 @@ fn way_from(cluster: &Cluster, relations: &Relations, status: &Status, aggregato
             continue;
         }
         way.groups.extend(relations.group_of(daemon).cloned());
-        for (name, producer) in relations.collected_by(daemon) {
+        for (name, producer) in relations.collected_by(daemon).iter().filter(|(group, _)| passage.has(group)) {
             match status.groups.iter().find(|group| group.name == *name) {
                 Some(group) if group.uncollected(producer).is_some() => {
                     broken_in.insert(name.clone());

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Group, Status, Uncollected, UncollectedReason};
 use crate::config::model::{Cluster, ProducerKind};
+use crate::report::Condition;
 use crate::report::catalog::collection::{CollectionObstacle, ProducersNotCollected};
 use crate::report::{StatusReason, addresses};
 use crate::util::{Name, NameSet};
@@ -29,27 +30,39 @@ impl Status {
 
     /// Adds an address to each condition about failed connections, after its first sentence, which gives the reason.
     pub(super) fn add_addresses(&mut self, cluster: &Cluster) {
-        for condition in self.assessment.conditions.iter_mut().filter(|condition| !condition.cases.is_empty()) {
+        let mut conditions = std::mem::take(&mut self.assessment.conditions);
+        for condition in conditions.iter_mut().filter(|condition| !condition.cases.is_empty()) {
             let names = condition.daemons();
-            let of_producer = || {
-                let group = self.groups.iter().find(|group| Some(&group.name) == condition.group.as_ref())?;
-                let name = names.first().filter(|_| condition.code == ProducersNotCollected::CODE)?;
-                group.uncollected(name).filter(|entry| entry.why == UncollectedReason::NotConnected)?;
-                let producer = cluster
-                    .groups
-                    .get(&group.name)?
-                    .producers
-                    .get(name)
-                    .filter(|producer| producer.kind == ProducerKind::Active)?;
-                let (daemon, endpoint) = cluster.endpoint(&producer.daemon, &producer.endpoint)?;
-                Some(addresses::describe(daemon, endpoint, names.len() > 1))
-            };
             if let Some(sentence) =
-                addresses::of_down(cluster, &condition.code, &names, names.len() > 1).or_else(of_producer)
+                names.first().and_then(|name| self.address_of(cluster, condition, name, names.len() > 1))
             {
                 condition.advice = condition.advice.replacen(". ", &format!(". {sentence} "), 1);
+                condition.address = Some(sentence);
             }
         }
+        self.assessment.conditions = conditions;
+    }
+
+    /// Returns the advice of a condition for one of its daemons, with the address of that daemon.
+    pub(super) fn advice_for(&self, cluster: &Cluster, condition: &Condition, daemon: &Name) -> String {
+        let Some(example) = &condition.address else { return condition.advice.clone() };
+        let endpoints = cluster.daemons.get(daemon).into_iter().flat_map(|daemon| &daemon.endpoints);
+        let mut names = endpoints.map(|endpoint| &endpoint.name).chain([daemon]);
+        let own = names.find_map(|name| self.address_of(cluster, condition, name, false));
+        condition.advice.replacen(&format!(" {example}"), &own.map(|own| format!(" {own}")).unwrap_or_default(), 1)
+    }
+
+    /// Returns a sentence with the address at which a daemon or producer of a condition cannot be reached.
+    fn address_of(&self, cluster: &Cluster, condition: &Condition, name: &Name, is_example: bool) -> Option<String> {
+        if condition.code != ProducersNotCollected::CODE {
+            return addresses::of_down(cluster, &condition.code, name, is_example);
+        }
+        let group = self.groups.iter().find(|group| Some(&group.name) == condition.group.as_ref())?;
+        group.uncollected(name).filter(|entry| entry.why == UncollectedReason::NotConnected)?;
+        let producer = cluster.groups.get(&group.name)?.producers.get(name);
+        let producer = producer.filter(|producer| producer.kind == ProducerKind::Active)?;
+        let (daemon, endpoint) = cluster.endpoint(&producer.daemon, &producer.endpoint)?;
+        Some(addresses::describe(daemon, endpoint, is_example))
     }
 
     /// Names the cause for the producers whose daemons have failed to open their port.

@@ -12,7 +12,7 @@ use super::text::since;
 use super::{
     DaemonState, DerivedContainer, Group, Node, Refusal, Status, Subscribed, UncollectedReason, nodes, rejection,
 };
-use crate::config::model::{Cluster, Exemption, Plugin, Relations, UnknownNames, share_name};
+use crate::config::model::{Cluster, Exemption, Passage, Plugin, Relations, Routes, UnknownNames, share_name};
 use crate::report::catalog::daemon_settings::CommandRejected;
 use crate::report::catalog::daemons::{ClusterPaused, DaemonPaused, SamplerDrained};
 use crate::report::catalog::storage::StoragePolicyMatchesNothing;
@@ -42,6 +42,9 @@ pub struct DaemonDetail {
     pub plugins: Vec<Name>,
     /// The sampling interval of each plugin.
     pub intervals: BTreeMap<Name, String>,
+    /// By plugin, the groups that store only some of its samples, each with the time between two fetches.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub stored_intervals: BTreeMap<Name, BTreeMap<Name, String>>,
     /// The subscriptions of an aggregator, with their message counts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub subscriptions: Vec<Subscribed>,
@@ -101,7 +104,7 @@ impl DaemonCondition {
 /// Returns the conditions that affect a daemon, the most severe first.
 ///
 /// Reads [`Status::refusals`] and [`Status::findings`] directly, because the assessment omits drained samplers.
-fn conditions_of(daemon: &Name, status: &Status) -> Vec<DaemonCondition> {
+fn conditions_of(cluster: &Cluster, status: &Status, daemon: &Name, passage: &Passage<'_>) -> Vec<DaemonCondition> {
     let mut conditions = Vec::new();
     for refusal in status.refusals.iter().filter(|refusal| refusal.daemons.contains(daemon)) {
         let condition = rejection(refusal, status);
@@ -111,11 +114,12 @@ fn conditions_of(daemon: &Name, status: &Status) -> Vec<DaemonCondition> {
     let findings = findings_for(daemon, status);
     conditions.extend(findings.iter().copied().map(DaemonCondition::from));
     for condition in &status.assessment.conditions {
-        let is_affected = condition.code == ClusterPaused::CODE || condition.concerns(daemon);
+        let is_affected = condition.code == ClusterPaused::CODE || condition.affects(daemon, passage);
         let is_listed =
             condition.code == CommandRejected::CODE || findings.iter().any(|found| found.id() == condition.id());
         if is_affected && !is_listed {
-            conditions.push(condition.into());
+            let advice = status.advice_for(cluster, condition, daemon);
+            conditions.push(DaemonCondition { advice, ..condition.into() });
         }
     }
     conditions.sort_by_key(|condition| condition.severity);
@@ -166,19 +170,23 @@ pub fn daemon_details(
     status: &Status,
     hostlist: &str,
 ) -> Result<Vec<DaemonDetail>, UnknownNames> {
-    let builder = DetailBuilder { cluster, relations, status };
+    let builder = DetailBuilder { cluster, relations, routes: Routes::of(cluster, relations), status };
     Ok(nodes(cluster, relations, status, Some(hostlist))?.into_iter().map(|node| builder.build(node)).collect())
 }
 
 struct DetailBuilder<'a> {
     cluster: &'a Cluster,
     relations: &'a Relations,
+    routes: Routes<'a>,
     status: &'a Status,
 }
 
 impl DetailBuilder<'_> {
     fn build(&self, node: Node) -> DaemonDetail {
         let name = &node.name;
+        let passage = &self.routes.passage_of(name);
+        let thinned =
+            self.plugins_of(name).map(|plugin| (plugin.instance.clone(), self.routes.thinned_stores(name, plugin)));
         let mut detail = DaemonDetail {
             daemon: name.clone(),
             host: node.host,
@@ -193,19 +201,21 @@ impl DetailBuilder<'_> {
                 .plugins_of(name)
                 .filter_map(|plugin| Some((plugin.instance.clone(), plugin.interval.as_ref()?.in_units())))
                 .collect(),
+            stored_intervals: thinned.filter(|(_, groups)| !groups.is_empty()).collect(),
             subscriptions: self.status.aggregator(name).map(|own| own.subscriptions.clone()).unwrap_or_default(),
-            paths: self.paths(name, name, &findings_for(name, self.status), &mut Vec::new()),
+            paths: self.paths((name, passage), name, &findings_for(name, self.status), &mut Vec::new()),
             refusals: self.refusals_of_daemon(name).cloned().collect(),
-            conditions: conditions_of(name, self.status),
+            conditions: conditions_of(self.cluster, self.status, name, passage),
             about: Vec::new(),
         };
         let aggregators = detail.paths.iter().filter_map(|way| way.aggregator.as_ref());
-        let known =
-            aggregators.flat_map(|aggregator| on_the_way(self.cluster, self.relations, self.status, name, aggregator));
-        for condition in
-            known.chain(beyond_unmanaged(self.cluster, self.relations, self.status, name)).map(DaemonCondition::from)
+        let known = aggregators
+            .flat_map(|aggregator| on_the_way(self.cluster, self.relations, self.status, (name, passage), aggregator));
+        for condition in known
+            .chain(beyond_unmanaged(self.cluster, self.relations, self.status, (name, passage)))
+            .map(DaemonCondition::from)
         {
-            if !detail.conditions.contains(&condition) {
+            if !detail.conditions.iter().any(|own| (&own.code, &own.what) == (&condition.code, &condition.what)) {
                 detail.conditions.push(condition);
             }
         }
@@ -236,8 +246,14 @@ impl DetailBuilder<'_> {
 
     /// Returns the paths of the samples of `source` from a daemon on. `findings` are those about `source`.
     /// `visited` lists the groups on the path so far, because groups may collect from each other in a cycle.
-    fn paths(&self, source: &Name, daemon: &Name, findings: &[&Condition], visited: &mut Vec<Name>) -> Vec<DataPath> {
-        let producers = producers_of(self.relations, daemon).into_iter();
+    fn paths(
+        &self,
+        (source, passage): (&Name, &Passage<'_>),
+        daemon: &Name,
+        findings: &[&Condition],
+        visited: &mut Vec<Name>,
+    ) -> Vec<DataPath> {
+        let producers = producers_of(self.relations, daemon).into_iter().filter(|(group, _)| passage.has(group));
         let all: BTreeSet<(&Name, Name)> = producers
             .flat_map(|(group, name)| self.reported_names(group, name).map(move |name| (group, name)))
             .collect();
@@ -260,7 +276,7 @@ impl DetailBuilder<'_> {
             visited.push(group.clone());
             let on = aggregator
                 .as_ref()
-                .map(|aggregator| self.paths(source, aggregator, findings, visited))
+                .map(|aggregator| self.paths((source, passage), aggregator, findings, visited))
                 .unwrap_or_default();
             visited.pop();
             let is_refused = |policy: &Name| {
@@ -340,12 +356,16 @@ pub(crate) fn about(detail: &DaemonDetail, status: &Status) -> Vec<String> {
         let label = if detail.state == DaemonState::Unknown { "configured plugins" } else { "plugins" };
         lines.push(format!("{label}: {}", plugins.join(", ")));
     }
+    for (plugin, groups) in &detail.stored_intervals {
+        lines.extend(groups.iter().map(|(group, interval)| format!("{group} stores {plugin} only every {interval}")));
+    }
     if !detail.not_stored.is_empty() {
         lines.push(format!("not stored: {}", detail.not_stored.join(", ")));
     }
     if let Some(own) = status.aggregator(&detail.daemon) {
         let names = if own.producers.is_empty() { String::new() } else { format!(": {}", own.producers.folded()) };
         lines.push(format!("collects from {}{names}", pluralize(own.producers.len(), "producer")));
+        lines.extend(own.set_memory.map(|memory| format!("set memory: {memory}, {}", pluralize(own.sets, "set"))));
     }
     for aggregator in status.aggregators() {
         for DerivedContainer { schema, container, nodes, .. } in &aggregator.containers {

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::hold::Hold;
 use super::{DerivedContainer, Status, Subscribed};
 use crate::config::model::Exemption;
+use crate::ldmsd::status::SetMemory;
 use crate::placement::Readiness;
 use crate::report::Moving;
 use crate::report::StatusReason;
@@ -151,6 +152,9 @@ pub struct Aggregator {
     pub producers: NameSet,
     /// The number of metric sets that the aggregator has from these producers.
     pub sets: usize,
+    /// `None` unless the aggregator is up and has reported it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub set_memory: Option<MemoryUse>,
     /// The data rate of these sets, if the group is balanced by data rate.
     pub load_bytes_per_s: Option<f64>,
     /// The newest sample on the aggregator.
@@ -181,6 +185,7 @@ impl Aggregator {
             weight_percent: 100,
             producers: NameSet::default(),
             sets: 0,
+            set_memory: None,
             load_bytes_per_s: None,
             newest: None,
             stalest: None,
@@ -191,6 +196,28 @@ impl Aggregator {
 
     pub(crate) fn is_down(&self) -> bool {
         matches!(self.state, DaemonState::Down { .. })
+    }
+}
+
+/// How much of its memory for metric sets an aggregator uses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MemoryUse {
+    pub used_bytes: u64,
+    pub total_bytes: u64,
+}
+
+impl From<SetMemory> for MemoryUse {
+    fn from(memory: SetMemory) -> MemoryUse {
+        MemoryUse { used_bytes: (memory.used_kb * 1024.0) as u64, total_bytes: (memory.total_kb * 1024.0) as u64 }
+    }
+}
+
+/// `100 of 160 kB (62%)`. As in ldmsd, a kB has 1,024 bytes.
+impl fmt::Display for MemoryUse {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (unit, bytes) = if self.total_bytes < 100 << 20 { ("kB", 1 << 10) } else { ("MB", 1 << 20) };
+        let percent = 100 * self.used_bytes / self.total_bytes.max(1);
+        write!(f, "{} of {} {unit} ({percent}%)", self.used_bytes.div_ceil(bytes), self.total_bytes.div_ceil(bytes))
     }
 }
 

@@ -13,6 +13,7 @@ mod findings;
 mod group;
 mod hold;
 mod join;
+mod lacks;
 pub(crate) mod nodes;
 pub mod notifications;
 pub(super) mod reason;
@@ -27,9 +28,12 @@ use std::fmt;
 
 pub use containers::DerivedContainer;
 pub use exempted::Exempted;
-pub use group::{AgeBucket, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, UncollectedReason};
+pub use group::{
+    AgeBucket, Aggregator, DaemonState, Drained, Group, MemoryUse, Newest, Uncollected, UncollectedReason,
+};
 pub use hold::Hold;
 pub use join::PeerStatus;
+pub use lacks::lacks;
 pub use refusal::Refusal;
 use serde::{Deserialize, Serialize};
 pub use status_log::StatusLog;

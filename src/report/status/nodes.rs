@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 use super::affecting::{beyond_unmanaged, on_the_way};
 use super::exempted::terms;
 use super::{DaemonState, Status, Uncollected};
-use crate::config::model::{Cluster, Daemon, Exemption, Relations, UnknownNames, find_daemons, parse_share_name};
+use crate::config::model::{
+    Cluster, Daemon, Exemption, Relations, Routes, UnknownNames, find_daemons, parse_share_name,
+};
 use crate::report::catalog::plugins::NoPlugins;
 use crate::report::{Condition, Severity};
 use crate::util::words::format_elapsed;
@@ -172,6 +174,7 @@ pub fn nodes(
         Some(hostlist) => find_daemons(cluster, &[hostlist])?,
         None => cluster.daemons.values().filter(|daemon| relations.group_of(&daemon.name).is_none()).collect(),
     };
+    let routes = Routes::of(cluster, relations);
     let states = producer_states(status);
     let mut unstored: HashMap<&Name, Vec<&str>> = HashMap::new();
     // Daemons with the same aggregator and the same plugins meet the same obstacles.
@@ -180,7 +183,8 @@ pub fn nodes(
     let node = |daemon: &Daemon| {
         let name = &daemon.name;
         let (state, since_ms) = status.state_of(name);
-        let producers = producers_of(relations, name).into_iter();
+        let passage = routes.passage_of(name);
+        let producers = producers_of(relations, name).into_iter().filter(|(group, _)| passage.has(group));
         let reported = producers.filter_map(|(group, producer)| states.get(&(group, whole_producer(producer))));
         let ProducerState { aggregator, missing, age_s } =
             reported.fold(ProducerState::default(), |all, one| all.merge(*one));
@@ -195,13 +199,16 @@ pub fn nodes(
             });
             not_stored.extend(schemas.iter().map(ToString::to_string));
         }
-        let own =
-            status.assessment.conditions.iter().filter(|condition| condition.stops_data() && condition.concerns(name));
+        let own = status
+            .assessment
+            .conditions
+            .iter()
+            .filter(|condition| condition.stops_data() && condition.affects(name, &passage));
         let groups: Vec<Name> = relations.groups_above(name).cloned().collect();
-        let kind = (aggregator, groups, relations.sampler_groups_of(name), relations.group_of(name));
+        let kind = (aggregator, groups, passage.clone(), relations.sampler_groups_of(name), relations.group_of(name));
         let downstream = obstacles.entry(kind).or_insert_with(|| match aggregator {
-            Some(aggregator) => on_the_way(cluster, relations, status, name, aggregator),
-            None => beyond_unmanaged(cluster, relations, status, name),
+            Some(aggregator) => on_the_way(cluster, relations, status, (name, &passage), aggregator),
+            None => beyond_unmanaged(cluster, relations, status, (name, &passage)),
         });
         let downstream = downstream.iter().copied().filter(|condition| !condition.is_harmless);
         let losses: Vec<&Condition> = own.chain(downstream).collect();
@@ -252,7 +259,7 @@ pub(super) fn producers_of<'a>(relations: &'a Relations, daemon: &'a Name) -> Ve
 }
 
 /// Returns the producer of which a share is a part. Any other producer is returned as it is.
-fn whole_producer(producer: &Name) -> Name {
+pub(super) fn whole_producer(producer: &Name) -> Name {
     parse_share_name(producer).map_or_else(|| producer.clone(), |(whole, _)| whole)
 }
 

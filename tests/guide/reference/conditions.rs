@@ -21,6 +21,7 @@ use maestro::report::catalog::metric_sets::*;
 use maestro::report::catalog::notifier::*;
 use maestro::report::catalog::plugins::*;
 use maestro::report::catalog::storage::*;
+use maestro::report::status::MemoryUse;
 use maestro::report::{Cases, Condition, DownCause, DownReason, Impact};
 use maestro::simulation::testbed::golden::compare;
 use maestro::util::{Name, NameSet};
@@ -267,7 +268,12 @@ impl Examples {
             total_kb: 6.0,
             needed_kb: 8.0,
         });
-        self.add(SetMemoryLow { group: group(), aggregator: aggregator(), needed_kb: 8.0, free_kb: 6.0 });
+        self.add(SetMemoryLow {
+            group: group(),
+            aggregator: aggregator(),
+            memory: MemoryUse { used_bytes: 100 << 10, total_bytes: 160 << 10 },
+            unfitting: Some((1, 1)),
+        });
         self.add(SetsNotReady { group: group(), aggregator: aggregator(), sets: sets() });
         self.add(SetsStale { group: group(), aggregator: aggregator(), sets: sets() });
         self.add(UpdaterMatchesNothing { groups: only("top"), updater: "u".into(), mismatch: mismatch() });

@@ -41,7 +41,7 @@ fn page_lists_every_route_and_parameter() {
     assert_eq!(column("Routes", 0), captures(r#"\.route\(\s*"([^"]+)""#, ROUTER));
     let queries = Vec::from_iter(captures(r"(?s)#\[derive\(Deserialize\)\]\nstruct \w+ \{(.*?)\}", ROUTER)).concat();
     let mut parameters = captures(r"(?m)^ +(\w+): ", &queries);
-    parameters.extend(["own", "fresh"].map(str::to_owned));
+    parameters.extend(["own", "fresh", "until_s"].map(str::to_owned));
     assert_eq!(column("Query parameters", 1), parameters);
 }
 

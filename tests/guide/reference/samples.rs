@@ -10,10 +10,11 @@ use maestro::dry_run::{self, AggregatorForecast, Collected, Forecast, Move, Stat
 use maestro::placement::{Candidate, PlacementInput, Reach, Tolerance, Unit, Weight};
 use maestro::report::StatusReason;
 use maestro::report::catalog::daemons::SamplerDown;
+use maestro::report::completeness::{Cause, WorstNode};
 use maestro::report::status::{
     AgeBucket, Aggregator, Arrivals, Assessment, CodeSummary, Configuration, DaemonCondition, DaemonDetail,
-    DaemonState, DataPath, DerivedContainer, Down, Drained, Exempted, Gaps, Group, Hold, Maestro, Newest, Node,
-    NodeRun, Refusal, RunningVersion, Samplers, Status, StatusText, Subscribed, SubscriptionKind, Uncollected,
+    DaemonState, DataPath, DerivedContainer, Down, Drained, Exempted, Gaps, Group, Hold, Maestro, MemoryUse, Newest,
+    Node, NodeRun, Refusal, RunningVersion, Samplers, Status, StatusText, Subscribed, SubscriptionKind, Uncollected,
     UncollectedReason,
 };
 use maestro::report::{Condition, Gap, LoggedEvent, Moving, Severity};
@@ -83,6 +84,7 @@ fn condition() -> Condition {
         is_harmless: true,
         needs_restart: true,
         cases: vec![(1, names())],
+        address: None,
         phrase: None,
         details: Condition::default().details,
     }
@@ -122,6 +124,7 @@ fn aggregator(state: DaemonState) -> Aggregator {
         weight_percent: 100,
         producers: names(),
         sets: 1,
+        set_memory: Some(MemoryUse { used_bytes: 1, total_bytes: 2 }),
         load_bytes_per_s: Some(1.5),
         newest: Some(newest.clone()),
         stalest: Some(newest),
@@ -264,6 +267,7 @@ fn daemon_detail() -> DaemonDetail {
         not_stored: vec![text()],
         plugins: vec!["meminfo".into()],
         intervals: [("meminfo".into(), text())].into(),
+        stored_intervals: [("meminfo".into(), [("top".into(), text())].into())].into(),
         subscriptions: subscriptions(),
         paths: vec![data_path(vec![data_path(Vec::new())])],
         refusals: vec![refusal()],
@@ -293,7 +297,7 @@ fn event() -> LoggedEvent {
         group: Some("agg-[1-2]".into()),
         moves: vec![moving()],
         uncollected: names(),
-        gap: Some(Box::new(Gap { samples: 1, from_ms: 1, until_ms: 2, samplers: names() })),
+        gap: Some(Box::new(Gap { samples: 1, from_ms: 1, until_ms: 2, samplers: names(), ..Gap::default() })),
         is_loss_unknown: true,
     }
 }
@@ -358,6 +362,8 @@ pub(crate) fn all() -> Vec<(&'static str, Value)> {
         ("Node range", json!(NodeRun { severity: Severity::Well, nodes: names() })),
         ("Story", json!(daemon_detail())),
         ("Event", json!(event())),
+        ("Cause of gaps", json!(Cause::default())),
+        ("Worst node", json!(WorstNode::default())),
         ("Placement", json!(placement_input())),
         ("Plan", json!(forecast())),
         ("array of Why", json!(causes)),

@@ -155,3 +155,23 @@ async fn node_table_fits_a_phone_without_breaking_names() {
     })
     .await;
 }
+
+#[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
+async fn node_table_keeps_its_page_but_the_legend_drops_its_filter() {
+    with_large_cluster(async |page| {
+        open_table(page).await;
+        page.click("#nodes .next").await;
+        page.click("#nodes [href='#sampler-101']").await;
+        page.until("#found h2", "sampler-101").await;
+        page.value("history.back()").await;
+        page.until_visible(ROWS).await;
+        assert_eq!(page.texts(ROWS).await[0], "sampler-101");
+
+        page.click("#nodes input").await;
+        page.type_text("-49", "Enter").await;
+        page.click(".legend [data-tone=alarm] a").await;
+        page.until(ROWS, "sampler-9").await;
+    })
+    .await;
+}

@@ -5,6 +5,7 @@ mod cluster;
 mod large_cluster;
 mod running;
 mod same_story;
+mod stalls;
 
 use std::time::Duration;
 
@@ -159,4 +160,18 @@ async fn three_thousand_nodes_fit_the_width_and_two_screen_heights() {
     let (width, height) = (size("Width").await, size("Height").await);
     assert!(width <= u64::from(WALL.0), "the page is {width} pixels wide");
     assert!(height < 2 * u64::from(WALL.1), "the page is {height} pixels high");
+}
+
+#[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
+async fn long_names_of_aggregators_are_shown_whole() {
+    let (mut port, _free, mut page) = open().await;
+    let mut status = cluster(8, 3);
+    for aggregator in &mut status.groups[0].aggregators {
+        aggregator.name = format!("stampede-ldms-first-level-{}", aggregator.name).into();
+    }
+    port.serve_while(|| overview_of(status.clone()), page.until("#levels", "first-level-agg-3")).await;
+    let cut =
+        "[...document.querySelectorAll('#levels b')].filter((name) => name.scrollWidth > name.clientWidth).length";
+    assert_eq!(page.value(cut).await, 0);
 }

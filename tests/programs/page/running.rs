@@ -30,3 +30,36 @@ async fn page_shows_killed_aggregator_until_failback_and_finds_samplers() {
     page.until_visible("#nodes tbody tr").await;
     assert_eq!(page.texts("#nodes tbody a").await, ["sampler-3"]);
 }
+
+#[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
+async fn cards_and_events_have_the_details_of_the_command_line() {
+    let (site, maestro) = Site::with_maestro().await;
+    site.sim_command("kill", &["sampler-3", "sampler-4", "agg-3"]);
+    let mut page = Browser::open(&format!("http://{}/#sampler-4", maestro.address), WALL.0, 300).await;
+    page.until("#matters [data-code=SAMPLER_DOWN]", "The address of sampler-3 is").await;
+    page.until("#found .about", "The address is").await;
+    assert!(page.text("#found .about").await.contains(".4:"), "the node has its own address");
+    assert_eq!(page.value("document.activeElement.id").await, "found-title");
+    assert_eq!(page.value("scrollY > 0").await, true);
+
+    page.value("location.hash = 'sampler-[8-9]'").await;
+    page.until("#found h3", "sampler-8 on").await;
+    page.until("#found h2", "sampler-9").await;
+    page.value("location.hash = 'GG-3'").await;
+    page.until("#found h3", "agg-3 on").await;
+    page.until("#events", "agg-3 \u{2192} agg-").await;
+    assert!(!page.text("main").await.contains('`'));
+
+    let ctrl = |arguments: &[&str]| site.maestro_ctrl(&[&["--address", &maestro.address], arguments].concat());
+    ctrl(&["drain", "--force", "agg-3"]);
+    page.until("#levels [data-key=agg-3]", "drained, down").await;
+    page.value("location.hash = ''").await;
+    for number in [1, 2, 5, 6, 7, 8] {
+        for command in ["pause", "resume"] {
+            ctrl(&[command, &format!("sampler-{number}")]);
+        }
+    }
+    page.click("#all-events").await;
+    page.until_visible("#events tbody tr:nth-child(13)").await;
+}

@@ -56,7 +56,7 @@ fn push_towards_samplers_ends_the_collection() {
 fn plugin_that_becomes_faster_than_its_updater_names_it() {
     let change = predict(TREE, ("meminfo, interval: 1s", "meminfo, interval: 200ms"));
     assert_eq!((change.loss, &change.consequences[..]), (Loss::Data, &[Consequence::SamplesSkipped][..]));
-    assert!(change.text.contains("Updater updtr_0 of agg-[1-3] fetches only every 1s"), "{change}");
+    assert!(change.text.contains("but `agg-[1-3]` fetches it only every 1s"), "{change}");
 
     let buffered = TREE.replace("{ schema: meminfo }", "{ schema: meminfo, set_array_card: 5 }");
     assert_eq!(predict(&buffered, ("meminfo, interval: 1s", "meminfo, interval: 200ms")).loss, Loss::Nothing);

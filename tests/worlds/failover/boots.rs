@@ -173,7 +173,8 @@ fn advertised_producer_whose_host_name_is_unknown_keeps_the_long_timer() {
     }
     let timers_us = |world: &mut World| -> Vec<u64> {
         world.run_for(60 * SECOND_US);
-        let all = names("agg", MACHINE.aggregators).into_iter().filter_map(|agg| world.producers_on(&agg).remove(&producer));
+        let all =
+            names("agg", MACHINE.aggregators).into_iter().filter_map(|agg| world.producers_on(&agg).remove(&producer));
         all.filter_map(|found| found.reconnect_us).collect()
     };
     assert!(timers_us(&mut world).into_iter().min().unwrap() > 600 * SECOND_US);

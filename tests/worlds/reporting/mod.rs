@@ -2,11 +2,13 @@
 
 mod alert_state;
 mod clocks;
+mod completeness;
 mod findings;
 mod golden;
 mod missing_sets;
 mod nodes_without_data;
 mod overload;
+mod paths;
 mod restarts;
 pub(crate) mod status;
 pub(crate) mod truth;

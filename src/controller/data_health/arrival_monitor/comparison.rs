@@ -166,12 +166,19 @@ pub(in crate::controller) fn surveyed_copies<'a>(
         .collect()
 }
 
-/// Groups missing sets by cause. If none are missing, warns instead if the memory would not suffice for a failover.
-pub(super) fn group_problems(group: &Name, missing: Vec<Missing>, copies: &[(&Name, &SetCopies)]) -> Vec<MissingSets> {
+/// Groups missing sets by cause. If none are missing, warns instead if set memory is low.
+pub(super) fn group_problems(
+    state: &ClusterState,
+    group: &Name,
+    missing: Vec<Missing>,
+    copies: &[(&Name, &SetCopies)],
+) -> Vec<MissingSets> {
     if !missing.is_empty() {
         return group_by_cause(group, missing, copies);
     }
-    let Some(condition) = memory_warning(group, copies) else { return Vec::new() };
+    let Some(condition) = memory_warning(group, copies, |name| state.drains.of(name).is_some()) else {
+        return Vec::new();
+    };
     vec![MissingSets { condition, sets: Vec::new() }]
 }
 

@@ -327,7 +327,13 @@ impl Account {
             None => {
                 let (from_ms, until_ms) = (now.wall_at(since).as_millis(), now.wall.as_millis());
                 (
-                    report::Gap { samples: lost.total(), from_ms, until_ms, samplers: samplers.clone() },
+                    report::Gap {
+                        samples: lost.total(),
+                        from_ms,
+                        until_ms,
+                        samplers: samplers.clone(),
+                        each: BTreeMap::new(),
+                    },
                     since <= unseen_until,
                 )
             }

@@ -6,6 +6,8 @@ mod moves;
 mod objects;
 mod remarks;
 
+use std::sync::Arc;
+
 use serde::Serialize;
 
 use self::columns::SetWidths;
@@ -14,9 +16,11 @@ use self::moves::Switches;
 use self::remarks::Remarks;
 pub use self::remarks::{Remark, RemarkKind};
 use super::{Change, Changes};
+use crate::config::model::{Relations, Routes};
 use crate::controller::Rehearsal;
 use crate::desired::untouched_objects;
 use crate::dry_run::configured;
+use crate::dry_run::impact::skips::NewSkips;
 
 /// The result of `diff --live`. Its JSON is a stable interface.
 #[derive(Debug, Serialize)]
@@ -42,10 +46,13 @@ pub fn predict_takeover(mut rehearsal: Rehearsal) -> Takeover {
     }
     let (mut data, mut widths) = (DataFlow::default(), SetWidths::default());
     let mut switches = Switches::default();
+    let cluster = Arc::clone(&rehearsal.site().cluster);
+    let relations = Relations::of(&cluster);
+    let skips = NewSkips::between(None, &Routes::of(&cluster, &relations));
     let conditions = rehearsal.reconcile(|site, daemon, intent| {
         let untouched = untouched_objects(&intent.config, intent.observed, intent.last_applied, intent.numbering);
         let drops = data.follow(site, daemon, intent, &untouched);
-        objects::record(site, daemon, intent, drops, &mut changes);
+        objects::record(site, daemon, intent, drops, &skips, &mut changes);
         widths.follow(daemon, intent, &mut changes);
         switches.follow(site, daemon, intent, &untouched, &mut changes);
         moves::record_duplicates(site, daemon, intent, &placement, &mut changes);

@@ -13,10 +13,18 @@ use crate::desired::{
 use crate::dry_run::impact::objects::{advertiser_to, found_object_change, objects};
 use crate::dry_run::impact::offsets::displacement;
 use crate::dry_run::impact::producers::settings_change;
+use crate::dry_run::impact::skips::NewSkips;
 use crate::dry_run::impact::{Change, ChangeKind, Changes, Consequence, Loss, Object, Options};
 use crate::util::Name;
 
-pub(super) fn record(site: &IndexedCluster, daemon: &Name, intent: &Intent<'_>, drops: Drops, changes: &mut Changes) {
+pub(super) fn record(
+    site: &IndexedCluster,
+    daemon: &Name,
+    intent: &Intent<'_>,
+    drops: Drops,
+    skips: &NewSkips<'_>,
+    changes: &mut Changes,
+) {
     let Intent { config, observed, last_applied, numbering, .. } = intent;
     let desired = LazyCell::new(|| objects(&DaemonConfig { producers: BTreeMap::new(), ..config.clone() }));
     for (subject, edit) in edits(config, observed, last_applied, *numbering) {
@@ -45,18 +53,20 @@ pub(super) fn record(site: &IndexedCluster, daemon: &Name, intent: &Intent<'_>, 
             other => *other == Edit::Add,
         };
         let displacement = match &object {
-            Subject::Updater(name) if sets_offset => {
-                config.updaters.iter().find(|wanted| wanted.name == *name).and_then(|wanted| displacement(wanted))
-            }
+            Subject::Updater(name) if sets_offset => config
+                .updaters
+                .iter()
+                .find(|wanted| wanted.name == *name)
+                .and_then(|wanted| displacement(wanted, &object.to_string())),
             _ => None,
         };
         let change = match edit {
-            Edit::Add => found_object_change(site, daemon, &object, None, options, false),
+            Edit::Add => found_object_change(site, daemon, &object, None, options, false, skips),
             Edit::Change(differences) => {
                 let (was, is) = before_and_after(options, &differences);
                 // Another library samples other metric sets.
                 let replaces_sets = is.contains_key("interval") && was.get("plugin") != is.get("plugin");
-                found_object_change(site, daemon, &object, Some(&was), is, drops_sets || replaces_sets)
+                found_object_change(site, daemon, &object, Some(&was), is, drops_sets || replaces_sets, skips)
             }
             Edit::Start => Some(plain(ChangeKind::ObjectChanged, Loss::Nothing, "is started")),
             Edit::Remove if drops_sets => {

@@ -1,0 +1,41 @@
+//! Adds the losses that events report to the record. Many of them end before the next look, or began before maestro
+//! could know.
+
+use std::collections::BTreeMap;
+
+use super::journal::Journal;
+use super::record::{Entry, Extent, Lack, lines_about};
+use crate::config::model::{Cluster, Relations, Routes};
+use crate::report::ClusterEvent;
+use crate::util::{Name, NameSet};
+
+impl Journal {
+    /// Takes in an event that was reported at `at_ms`.
+    pub fn add_loss(&mut self, at_ms: u64, event: &ClusterEvent, cluster: &Cluster, relations: &Relations) {
+        if event.is_loss_unknown {
+            self.add(at_ms, [Entry::Uncounted { at_ms }.line()]);
+        }
+        let Some(gap) = &event.gap else { return };
+        let routes = Routes::of(cluster, relations);
+        let group = event.group.as_ref().or_else(|| relations.group_of(event.daemons.first()?));
+        let has_lost_all = |sampler: &Name, lost_sets: usize| {
+            let sets = relations.plugins_of(cluster, sampler).filter(|plugin| plugin.makes_sets()).count();
+            // Only the end of a condition is about some sets of a daemon, and not about its producer.
+            let has_all_sets = if sets == 0 { !event.is_resolved } else { lost_sets >= sets };
+            has_all_sets && !group.is_some_and(|group| routes.has_store_beside(sampler, group))
+        };
+        let mut alike: BTreeMap<_, NameSet> = BTreeMap::new();
+        for sampler in &gap.samplers {
+            let key = match gap.each.get(sampler) {
+                Some(own) if has_lost_all(sampler, own.sets) => (own.from_ms, own.until_ms, Extent::NoData),
+                Some(own) => (own.from_ms, own.until_ms, Extent::Partial),
+                None => (gap.from_ms, gap.until_ms, Extent::Partial),
+            };
+            alike.entry(key).or_default().insert(sampler.clone());
+        }
+        for ((from_ms, until_ms, extent), nodes) in alike {
+            let lack = Lack { extent, code: event.code.clone() };
+            self.add(at_ms, lines_about(&nodes, |nodes| Entry::Gap { from_ms, until_ms, lack: lack.clone(), nodes }));
+        }
+    }
+}

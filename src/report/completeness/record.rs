@@ -1,0 +1,102 @@
+//! The stored form of the record of gaps: named pages, with one line of JSON for each entry.
+//!
+//! An entry is a fact about a period, so pages may overlap and repeat each other. A page's name begins with the time of
+//! its start. Pages with the list of samplers are separate, because the newest of them outlives the others.
+
+use std::collections::BTreeMap;
+
+use itertools::Itertools;
+use serde::{Deserialize, Serialize};
+
+use crate::report::Code;
+use crate::util::{NameSet, hostlist};
+
+pub(super) const HOUR_MS: u64 = 3_600_000;
+const RETENTION_MS: u64 = 35 * 24 * HOUR_MS;
+const MAX_TOTAL_BYTES: usize = 32 << 20;
+/// A page ends with the line that reaches this size. A value in etcd must stay below 1 MiB.
+const PAGE_BYTES: usize = 256 << 10;
+/// Keeps a line below 512 KiB, even if no names fold.
+const NAMES_PER_LINE: usize = 2_000;
+pub(super) const LIST_SUFFIX: &str = "-nodes";
+
+/// The text of each page, by name.
+pub type Pages = BTreeMap<String, String>;
+
+/// Times are in milliseconds since the epoch, and `nodes` are hostlists.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Entry {
+    /// A leader has looked at the status every `look_ms`.
+    Observed { from_ms: u64, until_ms: u64, look_ms: u64 },
+    Gap {
+        from_ms: u64,
+        until_ms: u64,
+        #[serde(flatten)]
+        lack: Lack,
+        nodes: String,
+    },
+    /// The entries with the same time together name all samplers from then on.
+    Listed { at_ms: u64, nodes: String },
+    /// A loss has ended whose size is unknown.
+    Uncounted { at_ms: u64 },
+}
+
+/// What is missing of a node's data, and the code of the cause.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Lack {
+    pub extent: Extent,
+    pub code: Code,
+}
+
+/// Where gaps overlap, the first of these counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Extent {
+    NoData,
+    /// Some metric sets, some samples or some stores are affected.
+    Partial,
+    Unknown,
+}
+
+impl Entry {
+    pub(super) fn line(&self) -> String {
+        serde_json::to_string(self).unwrap_or_default() + "\n"
+    }
+}
+
+/// Returns the lines of an entry about any number of nodes.
+pub(super) fn lines_about(nodes: &NameSet, entry: impl Fn(String) -> Entry) -> Vec<String> {
+    nodes.iter().chunks(NAMES_PER_LINE).into_iter().map(|some| entry(hostlist::fold(some)).line()).collect()
+}
+
+/// Distributes lines over as many pages as they need.
+pub(super) fn paginate<'l>(name: &str, suffix: &str, lines: impl IntoIterator<Item = &'l String>) -> Pages {
+    let mut texts: Vec<String> = Vec::new();
+    for line in lines {
+        match texts.last_mut().filter(|text| text.len() < PAGE_BYTES) {
+            Some(text) => text.push_str(line),
+            None => texts.push(line.clone()),
+        }
+    }
+    texts.into_iter().enumerate().map(|(part, text)| (format!("{name}-{part}{suffix}"), text)).collect()
+}
+
+/// Skips the lines that are damaged, or that a later release has written.
+pub(super) fn entries(pages: &Pages) -> impl Iterator<Item = Entry> {
+    pages.values().flat_map(|text| text.lines()).filter_map(|line| serde_json::from_str(line).ok())
+}
+
+/// Returns the names of the pages that are too old, or exceed the limit of the size.
+pub fn expired(pages: &Pages, now_ms: u64) -> Vec<String> {
+    let start_ms = |name: &str| name.split('-').next().and_then(|time| time.parse::<u64>().ok()).unwrap_or(0);
+    let mut bytes = 0;
+    let is_kept = |(name, text): &(&String, &String)| {
+        bytes += text.len();
+        bytes <= MAX_TOTAL_BYTES && start_ms(name).saturating_add(HOUR_MS + RETENTION_MS) >= now_ms
+    };
+    let old: Vec<&String> = pages.iter().rev().skip_while(is_kept).map(|(name, _)| name).collect();
+    let last_list_ms = old.iter().find(|name| name.ends_with(LIST_SUFFIX)).map(|name| start_ms(name));
+    let is_last_list = |name: &&String| name.ends_with(LIST_SUFFIX) && Some(start_ms(name)) == last_list_ms;
+    old.into_iter().filter(|name| !is_last_list(name)).cloned().collect()
+}

@@ -1,0 +1,177 @@
+//! Tells what is missing of each sampler's data now, for the record of gaps.
+//!
+//! Unlike `nodes`, this goes by the data alone. A sampler that is drained, or that only maestro cannot reach, lacks
+//! nothing while it is collected.
+
+use std::collections::{BTreeMap, HashMap};
+
+use itertools::Itertools;
+
+use super::affecting::{may_store, on_the_way};
+use super::conditions::is_lost;
+use super::nodes::{producers_of, whole_producer};
+use super::{Status, Uncollected, UncollectedReason};
+use crate::config::model::{Cluster, Passage, Relations, Routes};
+use crate::report::catalog::collection::{CollectionUnknown, ProducersNotCollected};
+use crate::report::catalog::daemons::{AggregatorDown, SamplerDown, SamplerDrained};
+use crate::report::catalog::host::{DiskFull, DiskReadOnly, StorePathMissing};
+use crate::report::completeness::{Extent, Lack};
+use crate::report::{Code, Condition};
+use crate::util::Name;
+
+/// These conditions repeat what the groups say about their producers, where it is exact.
+const OF_PRODUCERS: [Code; 5] = [
+    AggregatorDown::CODE,
+    CollectionUnknown::CODE,
+    ProducersNotCollected::CODE,
+    SamplerDown::CODE,
+    SamplerDrained::CODE,
+];
+
+/// What a group says about a producer, or about one of its shares.
+#[derive(Clone, Copy)]
+enum Hop<'a> {
+    CollectedBy(&'a Name),
+    Uncollected(&'a Uncollected),
+}
+
+/// Returns the samplers that lack data, or of which that is unknown. `cluster` must be the cluster in effect.
+pub fn lacks(cluster: &Cluster, relations: &Relations, status: &Status) -> BTreeMap<Name, Lack> {
+    let paths = Paths { cluster, relations, status, hops: hops(status) };
+    let routes = Routes::of(cluster, relations);
+    // The assessment omits drained samplers.
+    let conditions = status.assessment.conditions.iter().chain(&status.findings);
+    let mut own: HashMap<Name, Vec<&Condition>> = HashMap::new();
+    for condition in conditions.filter(|condition| condition.stops_data() && !OF_PRODUCERS.contains(&condition.code)) {
+        condition.daemons().iter().for_each(|node| own.entry(node.clone()).or_default().push(condition));
+    }
+    // Nodes with the same aggregator and the same plugins meet the same obstacles.
+    let mut beyond = HashMap::new();
+    let mut lack_of = |node: &Name| {
+        let passage = routes.passage_of(node);
+        let plugins = Vec::from_iter(relations.plugins_of(cluster, node).map(std::ptr::from_ref));
+        let mut ends = Vec::new();
+        for hop in paths.hops_from(node, &passage) {
+            match hop {
+                Ok(aggregator) => {
+                    let known = beyond.entry((aggregator, plugins.clone(), passage.clone()));
+                    ends.push(known.or_insert_with(|| paths.beyond(node, &passage, aggregator)).clone());
+                }
+                Err(lack) => ends.push(Some(lack)),
+            }
+        }
+        let of_own = own.get(node).into_iter().flatten().filter(|condition| condition.affects(node, &passage));
+        let of_own = of_own.map(|condition| paths.lack_by(condition, node, &passage));
+        if ends.is_empty() {
+            return Some(Lack { extent: Extent::NoData, code: ProducersNotCollected::CODE });
+        }
+        combine(ends).into_iter().chain(of_own).min_by_key(|lack| lack.extent)
+    };
+    let samplers = cluster.daemons.keys().filter(|name| relations.group_of(name).is_none());
+    samplers.filter_map(|node| Some((node.clone(), lack_of(node)?))).collect()
+}
+
+fn hops(status: &Status) -> HashMap<(&Name, Name), Vec<Hop<'_>>> {
+    let mut hops: HashMap<_, Vec<_>> = HashMap::new();
+    for group in &status.groups {
+        let owned = group
+            .aggregators
+            .iter()
+            .flat_map(|one| one.producers.iter().map(|name| (name, Hop::CollectedBy(&one.name))));
+        let missing = group
+            .uncollected
+            .iter()
+            .flat_map(|entry| entry.producers.iter().map(move |name| (name, Hop::Uncollected(entry))));
+        // An uncollected producer can have an owner too.
+        for (producer, hop) in owned.chain(missing).collect::<HashMap<_, _>>() {
+            hops.entry((&group.name, whole_producer(producer))).or_default().push(hop);
+        }
+    }
+    hops
+}
+
+/// Combines the results of several ways. `None` is a way on which the data arrives.
+fn combine(ends: Vec<Option<Lack>>) -> Option<Lack> {
+    let is_total = ends.iter().all(|end| end.as_ref().is_some_and(|lack| lack.extent == Extent::NoData));
+    let worst = ends.into_iter().flatten().min()?;
+    Some(if worst.extent == Extent::NoData && !is_total { Lack { extent: Extent::Partial, ..worst } } else { worst })
+}
+
+struct Paths<'a> {
+    cluster: &'a Cluster,
+    relations: &'a Relations,
+    status: &'a Status,
+    /// By group and whole producer.
+    hops: HashMap<(&'a Name, Name), Vec<Hop<'a>>>,
+}
+
+impl<'a> Paths<'a> {
+    /// Returns, for each connection to a daemon, the aggregator that collects over it, or why none does.
+    fn hops_from(&self, daemon: &Name, passage: &Passage<'_>) -> Vec<Result<&'a Name, Lack>> {
+        let level = self.relations.group_of(daemon).map_or(0, |group| self.relations.level_of(group));
+        let producers = producers_of(self.relations, daemon).into_iter();
+        let producers = producers.filter(|(group, _)| passage.has(group) && self.relations.level_of(group) > level);
+        let unknown = || Lack { extent: Extent::Unknown, code: CollectionUnknown::CODE };
+        let mut all = Vec::new();
+        for (group, producer) in producers.map(|(group, producer)| (group, whole_producer(producer))).dedup() {
+            let Some((group, _)) = self.cluster.groups.get_key_value(group) else { continue };
+            let hops = self.hops.get(&(group, producer));
+            all.extend(hops.is_none().then(|| Err(unknown())));
+            all.extend(hops.into_iter().flatten().map(|hop| match *hop {
+                Hop::CollectedBy(aggregator) => Ok(aggregator),
+                Hop::Uncollected(entry) if !is_lost(entry, self.status.at_ms) => Err(unknown()),
+                Hop::Uncollected(entry) => Err(Lack { extent: Extent::NoData, code: self.cause(daemon, entry) }),
+            }));
+        }
+        all
+    }
+
+    fn cause(&self, daemon: &Name, entry: &Uncollected) -> Code {
+        match entry.why {
+            UncollectedReason::NoAggregator => AggregatorDown::CODE,
+            UncollectedReason::DaemonDown { .. } if self.relations.group_of(daemon).is_some() => AggregatorDown::CODE,
+            _ if entry.is_drained => SamplerDrained::CODE,
+            UncollectedReason::DaemonDown { .. } => SamplerDown::CODE,
+            _ => ProducersNotCollected::CODE,
+        }
+    }
+
+    /// Returns what is missing of a node's data once `aggregator` has it.
+    fn beyond(&self, node: &Name, passage: &Passage<'_>, aggregator: &'a Name) -> Option<Lack> {
+        let obstacles = on_the_way(self.cluster, self.relations, self.status, (node, passage), aggregator);
+        let obstacles = obstacles.into_iter().filter(|one| one.stops_data() && !OF_PRODUCERS.contains(&one.code));
+        let obstacles = obstacles.map(|condition| self.lack_by(condition, node, passage));
+        self.arrival(node, passage, aggregator).into_iter().chain(obstacles).min_by_key(|lack| lack.extent)
+    }
+
+    /// Follows the connections from an aggregator to the stores, or to the last level.
+    fn arrival(&self, node: &Name, passage: &Passage<'_>, aggregator: &Name) -> Option<Lack> {
+        let hops = self.hops_from(aggregator, passage).into_iter();
+        let mut ends: Vec<_> =
+            hops.map(|hop| hop.map_or_else(Some, |next| self.arrival(node, passage, next))).collect();
+        let group = self.relations.group_of(aggregator).and_then(|group| self.cluster.groups.get(group));
+        let mut policies = group.into_iter().flat_map(|group| group.stores.values());
+        ends.extend(policies.any(|policy| may_store(self.cluster, self.relations, policy, node)).then_some(None));
+        combine(ends)
+    }
+
+    /// Returns how much of a node's data a condition stops.
+    fn lack_by(&self, condition: &Condition, node: &Name, passage: &Passage<'_>) -> Lack {
+        let (cluster, relations) = (self.cluster, self.relations);
+        let policies = || {
+            let groups = relations.all_downstream_groups(node).into_iter().filter(|group| passage.has(group));
+            let policies =
+                groups.flat_map(|group| cluster.groups[group].stores.values().map(move |policy| (group, policy)));
+            policies.filter(|(_, policy)| may_store(cluster, relations, policy, node))
+        };
+        let is_total = if [DiskFull::CODE, DiskReadOnly::CODE, StorePathMissing::CODE].contains(&condition.code) {
+            policies().map(|(group, policy)| (group, &policy.plugin)).all_equal()
+        } else if !condition.policies.is_empty() {
+            condition.lost != Some(0) && policies().all(|(_, policy)| condition.policies.contains(&policy.name))
+        } else {
+            let sets = relations.plugins_of(cluster, node).filter(|plugin| plugin.makes_sets()).count();
+            sets > 0 && condition.lost >= Some(sets * condition.names.len().max(1))
+        };
+        Lack { extent: if is_total { Extent::NoData } else { Extent::Partial }, code: condition.code.clone() }
+    }
+}
