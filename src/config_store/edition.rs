@@ -47,6 +47,9 @@ pub struct Origin {
     pub file: Option<String>,
     /// For a rollback, the number of the edition that was restored.
     pub back_to: Option<u32>,
+    /// The operator's reason for the load.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
 }
 
 /// The [`Edition`] (saved configuration version) that a load creates, before it has a number.

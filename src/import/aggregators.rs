@@ -6,7 +6,7 @@ use super::addresses::{Addresses, Node};
 use super::matching::matcher;
 use super::parsed::ParsedDaemon;
 use super::remark::Remarks;
-use super::selections::{ALL_PRODUCERS_REGEX, Selection, Selector};
+use super::selections::{ALL_PRODUCERS_REGEX, Form, Selection, Selector};
 use crate::config::model::{
     AggregatorGroup, Plugin, PluginConfig, Producer, ProducerListener, StoragePolicy, Subscription, Updater, levels,
 };
@@ -46,7 +46,7 @@ impl GroupConfig {
     ) -> GroupConfig {
         // A storage policy applies to all producers by default.
         let mut convert = |expressions: &[String]| match expressions {
-            [] => Selection::All,
+            [] => selector.convert(&[ALL_PRODUCERS_REGEX.to_owned()], (node, parsed), remarks),
             _ => selector.convert(expressions, (node, parsed), remarks),
         };
         let updater_selections = parsed.updaters.iter().map(|updater| convert(&updater.producers)).collect();
@@ -331,9 +331,9 @@ fn attach_updaters(updaters: &[Updater], producers: &mut BTreeMap<Name, Producer
 /// Returns the `producers` of a storage policy. A name also covers the shares of its producer, but stands for all
 /// producers of a daemon with that name.
 fn stored_producers(selection: &Selection, producers: &BTreeMap<Name, Producer>) -> Vec<String> {
-    match selection {
-        Selection::All => Vec::new(),
-        Selection::Names(names) if !names.is_empty() => {
+    match selection.form() {
+        Form::All => Vec::new(),
+        Form::Names(names) if !names.is_empty() => {
             let others = producers.values().filter(|producer| !names.contains(&producer.name));
             let ambiguous: BTreeSet<&Name> = others.map(|producer| &producer.daemon).collect();
             let text =

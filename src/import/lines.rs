@@ -16,6 +16,8 @@ const MAX_INCLUDE_DEPTH: usize = 8;
 pub(super) struct Line {
     pub(super) location: Location,
     pub(super) words: Vec<String>,
+    /// Whether a script sends the command to the running daemon.
+    pub(super) is_sent: bool,
 }
 
 /// Returns whether a line is a command that identifies its file as an ldmsd configuration.
@@ -104,7 +106,11 @@ pub(super) fn split_into_commands(file: &ConfigurationFile) -> (Vec<Line>, Optio
                 command.push_str(text);
                 let words = words(&command);
                 if !words.is_empty() {
-                    lines.push(Line { location: Location { file: Arc::clone(&path), line: first }, words });
+                    lines.push(Line {
+                        location: Location { file: Arc::clone(&path), line: first },
+                        words,
+                        is_sent: false,
+                    });
                 }
             }
         }

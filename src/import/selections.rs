@@ -17,46 +17,68 @@ pub(super) const ALL_PRODUCERS_REGEX: &str = ".*";
 /// A regular expression that matches no producer. An empty list would stand for all.
 const NO_PRODUCER_REGEX: &str = "^$";
 
+/// The producers of an updater or a storage policy. It keeps each way to write them until the group is complete.
 #[derive(Debug, Clone)]
-pub(super) enum Selection {
+pub(super) struct Selection {
+    /// Whether every producer is selected.
+    is_all: bool,
+    /// The expressions, if all aggregators of the group have the same.
+    written: Option<Vec<String>>,
+    /// Whether the expressions would select other producers under maestro, or only list names.
+    needs_names: bool,
+    /// The selected producers. Each aggregator of a group contributes its own.
+    names: BTreeSet<Name>,
+}
+
+/// The simplest way to write a [`Selection`].
+pub(super) enum Form<'s> {
     All,
-    Expressions(Vec<String>),
-    /// The producers that a file names one by one. Each aggregator of a group contributes its own.
-    Names(BTreeSet<Name>),
+    Expressions(&'s [String]),
+    Names(&'s BTreeSet<Name>),
 }
 
 impl Selection {
     /// Returns whether one updater or policy of a group can stand for both selections.
     pub(super) fn is_compatible(&self, other: &Selection) -> bool {
-        match (self, other) {
-            (Selection::All, Selection::All) | (Selection::Names(_), Selection::Names(_)) => true,
-            (Selection::Expressions(own), Selection::Expressions(other)) => own == other,
-            _ => false,
-        }
+        let can_list = |selection: &Selection| selection.is_all || selection.needs_names;
+        (can_list(self) && can_list(other)) || (self.written.is_some() && self.written == other.written)
     }
 
     pub(super) fn add(&mut self, other: Selection) {
-        if let (Selection::Names(own), Selection::Names(other)) = (self, other) {
-            own.extend(other);
+        self.written.take_if(|written| Some(&*written) != other.written.as_ref());
+        self.is_all &= other.is_all;
+        self.needs_names |= other.needs_names || self.written.is_none();
+        self.names.extend(other.names);
+    }
+
+    pub(super) fn form(&self) -> Form<'_> {
+        match &self.written {
+            _ if self.is_all => Form::All,
+            Some(expressions) if !self.needs_names => Form::Expressions(expressions),
+            _ => Form::Names(&self.names),
         }
     }
 
     pub(super) fn expressions(&self) -> Vec<String> {
-        match self {
-            Selection::All => vec![ALL_PRODUCERS_REGEX.to_owned()],
-            Selection::Expressions(expressions) => expressions.clone(),
-            Selection::Names(names) if names.is_empty() => vec![NO_PRODUCER_REGEX.to_owned()],
-            Selection::Names(names) => alternations(names.iter().map(Name::as_str)),
+        match self.form() {
+            Form::All => vec![ALL_PRODUCERS_REGEX.to_owned()],
+            Form::Expressions(expressions) => expressions.to_vec(),
+            Form::Names(names) if names.is_empty() => vec![NO_PRODUCER_REGEX.to_owned()],
+            Form::Names(names) => alternations(names.iter().map(Name::as_str)),
         }
     }
+}
+
+/// Returns a text that is equal for updaters that differ only in their names and producers.
+pub(super) fn settings_of(updater: &Updater) -> String {
+    format!("{:?}", Updater { name: Name::default(), producers: Vec::new(), ..updater.clone() })
 }
 
 /// Replaces the updaters that differ only in their producers by the first of them.
 pub(super) fn merge_updaters(parsed: &mut ParsedDaemon) {
     let mut positions: HashMap<String, usize> = HashMap::new();
     for updater in std::mem::take(&mut parsed.updaters) {
-        let settings = Updater { name: Name::default(), producers: Vec::new(), ..updater.clone() };
-        let position = *positions.entry(format!("{settings:?}")).or_insert(parsed.updaters.len());
+        let position = *positions.entry(settings_of(&updater)).or_insert(parsed.updaters.len());
         match parsed.updaters.get_mut(position) {
             Some(first) => first.producers.extend(updater.producers),
             None => parsed.updaters.push(updater),
@@ -101,11 +123,14 @@ impl<'a> Selector<'a> {
         let names = || node.collects.iter().map(|producer| &producer.name);
         let was_selected = |name: &&Name| is_match(node.former_names.get(*name).unwrap_or(name));
         let mut changed = node.former_names.keys().filter(|name| was_selected(name) != is_match(name)).peekable();
+        let selected: BTreeSet<Name> = names().filter(was_selected).cloned().collect();
+        let as_written =
+            Selection { is_all: false, written: Some(expressions.to_vec()), needs_names: false, names: selected };
         if expressions.iter().any(|text| Pattern::new(text).is_none()) {
             // The check of the YAML file explains the mistake.
-            Selection::Expressions(expressions.to_vec())
+            as_written
         } else if expressions.iter().any(|text| matches!(text.trim_matches(['^', '$']), ALL_PRODUCERS_REGEX | ".+")) {
-            Selection::All
+            Selection { is_all: true, ..as_written }
         } else if !parsed.listeners.is_empty() {
             // Only the expressions can tell which of the samplers that advertise themselves later are meant.
             let (lost, gained): (Vec<&Name>, Vec<&Name>) = changed.partition(was_selected);
@@ -113,13 +138,12 @@ impl<'a> Selector<'a> {
             let kept = expressions
                 .iter()
                 .map(|text| if self.names.contains(text.as_str()) { format!("({text})") } else { text.clone() });
-            Selection::Expressions(kept.chain(alternations(lost.into_iter().map(Name::as_str))).collect())
-        } else if names().all(|name| was_selected(&name)) {
-            Selection::All
-        } else if changed.peek().is_some() || expressions.iter().any(|text| self.names.contains(&*bare(text))) {
-            Selection::Names(names().filter(was_selected).cloned().collect())
+            let written = kept.chain(alternations(lost.into_iter().map(Name::as_str))).collect();
+            Selection { written: Some(written), ..as_written }
         } else {
-            Selection::Expressions(expressions.to_vec())
+            let needs_names =
+                changed.peek().is_some() || expressions.iter().any(|text| self.names.contains(&*bare(text)));
+            Selection { is_all: names().all(|name| as_written.names.contains(name)), needs_names, ..as_written }
         }
     }
 }

@@ -145,6 +145,7 @@ fn invocation_source(
     let line = |verb: &str, words: &[String]| Line {
         location: location.clone(),
         words: std::iter::once(verb.to_owned()).chain(words.iter().cloned()).collect(),
+        is_sent: false,
     };
     let find = |path: &str| {
         if let Some(text) = script.written.get(path) {
@@ -176,12 +177,14 @@ fn invocation_source(
             }
         }
     }
+    let in_files = reader.lines.len();
     for (first_line, text) in &ldmsd.sent_commands {
         // The padding preserves the line numbers of the script.
         let text = "\n".repeat(first_line - 1) + text;
         reader.read(&ConfigurationFile { path: file.path.clone(), text }, &location)?;
     }
     let mut lines = reader.lines;
+    lines[in_files..].iter_mut().for_each(|line| line.is_sent = true);
     lines.push(line("option", &ldmsd.arguments));
     let environment = without_installation(&ldmsd.environment, &lines, &location, remarks);
     lines.insert(0, line("export", &environment));

@@ -103,6 +103,7 @@ impl EtcdSource {
             guard,
             reader,
             is_unusable: false,
+            accepted: None,
             snapshots,
         };
         let mut watch = self.store.watch(&prefix, Some(snapshot.clone()))?;
@@ -132,10 +133,11 @@ impl EtcdSource {
                 }
             }
             while let Some(watch_event) = watch.recv().await {
-                if let Some(event) = follower.on_watch_event(watch_event).await
-                    && events.send(event).await.is_err()
-                {
-                    return;
+                let event = follower.on_watch_event(watch_event).await;
+                for event in event.into_iter().chain(follower.accepted.take().map(ConfigEvent::ActiveAt)) {
+                    if events.send(event).await.is_err() {
+                        return;
+                    }
                 }
             }
         });
@@ -257,6 +259,8 @@ struct ConfigFollower {
     reader: layout::IncrementalReader,
     /// Whether the configuration was last reported as unusable.
     is_unusable: bool,
+    /// The revision that was last accepted, until it is reported.
+    accepted: Option<i64>,
     /// Receives each configuration that becomes active, and records it for the next run.
     snapshots: mpsc::UnboundedSender<Snapshot>,
 }
@@ -308,6 +312,7 @@ impl ConfigFollower {
         let revision = snapshot.revision;
         // The channel is closed only while maestro exits.
         let _ = self.snapshots.send(snapshot);
+        self.accepted = Some(revision);
         self.guard.activate(cluster, Some(revision))
     }
 

@@ -8,7 +8,7 @@ use super::coordination::Coordination;
 use super::source::SourceConditions;
 use crate::controller::{Controller, Now};
 use crate::http::Overview;
-use crate::report::status::{Configuration, Gaps, Maestro, Status};
+use crate::report::status::{Configuration, Gaps, Maestro, Rollout, Status};
 use crate::report::{Condition, now_ms};
 use crate::util::Name;
 
@@ -46,6 +46,7 @@ pub(super) fn build(
         maestros,
         is_spare,
         configuration,
+        rollout: Rollout { revision, ..status.rollout },
         findings,
         gaps,
         ..status

@@ -32,6 +32,8 @@ pub enum ConfigEvent {
     NotApplied(Box<Condition>),
     /// The source matches the active configuration, so no newer configuration is pending.
     Unchanged(ConfigOrigin),
+    /// etcd has the active configuration at this revision. A save need not change the configuration.
+    ActiveAt(i64),
     /// The YAML file cannot be read, or etcd responds but has no readable configuration.
     Unreadable(Box<Condition>),
     EtcdUnreachable(EtcdUnreachable),

@@ -40,6 +40,7 @@ mod notifying;
 mod other_users;
 mod page;
 mod past_incidents;
+mod pipeline;
 mod real_many_sets;
 mod real_plugins;
 mod refused_files;

@@ -1,6 +1,5 @@
 //! `check`: checks the YAML of a cluster.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::bail;
@@ -35,7 +34,7 @@ pub struct CheckArguments {
 /// - The file has a warning, and `--strict` is given.
 pub fn check(selection: &Selection, arguments: &CheckArguments) -> anyhow::Result<()> {
     let path = selection.yaml()?;
-    let purpose = Purpose::Check(|cluster| [startup_warnings(cluster), pairing_warnings(cluster)].concat());
+    let purpose = Purpose::Check(startup_warnings);
     let file = cli::read_cluster_file(path, purpose)?;
     cli::print_warnings(path, &file);
     let warnings = file.warnings.iter().filter(|found| found.severity == DiagnosticLevel::Warning).count();
@@ -77,33 +76,6 @@ fn startup_warnings(cluster: &Cluster) -> Vec<ExtraWarning> {
         })
     };
     files.failures().into_iter().filter_map(warning).collect()
-}
-
-/// Returns a warning for each `daemons` entry whose names the Python programs of LDMS 4.5 pair with other hosts. They
-/// sort both lists alphabetically first.
-fn pairing_warnings(cluster: &Cluster) -> Vec<ExtraWarning> {
-    let mut entries: BTreeMap<&Name, Vec<&Daemon>> = BTreeMap::new();
-    for daemon in cluster.daemons.values() {
-        entries.entry(&daemon.group).or_default().push(daemon);
-    }
-    let warning = |(entry, mut daemons): (&Name, Vec<&Daemon>)| {
-        daemons.sort_by(|one, other| one.name.as_str().cmp(other.name.as_str()));
-        let mut hosts: Vec<&str> = daemons.iter().map(|daemon| daemon.host.as_str()).collect();
-        hosts.sort_unstable();
-        let (daemon, sorted_host) = daemons.into_iter().zip(hosts).find(|(daemon, host)| daemon.host != *host)?;
-        Some(ExtraWarning {
-            part: ClusterPart::Daemons(entry.clone()),
-            message: format!(
-                "maestro puts `{}` on `{}`, but the Python programs of LDMS 4.5 put it on `{sorted_host}`",
-                daemon.name, daemon.host
-            ),
-            help:
-                "if these programs have used this file, check which daemon runs on which host. To get the same pairs \
-                   from both, write names and hosts in alphabetical order, for example with zero padding"
-                    .to_owned(),
-        })
-    };
-    entries.into_iter().filter_map(warning).collect()
 }
 
 /// Returns a summary such as `12 daemons, including 4 aggregators in 2 groups`.

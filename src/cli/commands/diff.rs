@@ -1,6 +1,7 @@
 //! `diff`: shows what a load would do to the running daemons, and which keys it would change in etcd.
 
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
@@ -16,6 +17,7 @@ use crate::cli::output::errln;
 use crate::cli::target::finder::Finder;
 use crate::cli::target::{self, EtcdTarget, FileTarget, Target};
 use crate::config::model::{Cluster, DEFAULT_MAX_REMOVED_PERCENT, Removal};
+use crate::config::parse::Purpose;
 use crate::config_store::{Difference, Tree, layout};
 use crate::dry_run::impact::{Change, Loss, predict_changes};
 use crate::placement::PlacementInput;
@@ -33,6 +35,10 @@ const MAX_EXAMPLE_KEYS: usize = 4;
 /// The options of `maestro_ctrl diff`.
 #[derive(Debug, Clone, Args)]
 pub struct DiffArguments {
+    /// Show the change from FILE to this file. Needs neither etcd nor a running maestro
+    #[arg(value_name = "NEW", conflicts_with = "live")]
+    pub new: Option<PathBuf>,
+
     /// Query the running daemons, and show what a maestro that starts now without saved state would change on them.
     /// Needs neither etcd nor a running maestro
     #[arg(long, conflicts_with_all = ["verbose", "max_removed"])]
@@ -143,6 +149,22 @@ pub async fn diff(selection: &Selection, arguments: &DiffArguments) -> anyhow::R
     };
     let active = ActiveConfiguration { max_removed: options.max_removed.unwrap_or(active.max_removed), ..active };
     print_report(&active, &cluster, options)
+}
+
+/// Like [`diff`], but as if a running maestro had the selected file, and `new` were loaded.
+///
+/// # Errors
+/// A file cannot be read or is invalid.
+pub fn diff_files(selection: &Selection, new: &Path, arguments: &DiffArguments) -> anyhow::Result<ExitCode> {
+    let old = selection.yaml()?;
+    let active = ActiveConfiguration {
+        cluster: old.display().to_string(),
+        tree: Arc::new(layout::write(&cli::read_cluster_file(old, Purpose::Run)?.cluster)),
+        running: Some(BTreeMap::new()),
+        advice: LARGE_REMOVAL_ADVICE,
+        max_removed: arguments.options.max_removed.unwrap_or(DEFAULT_MAX_REMOVED_PERCENT),
+    };
+    print_report(&active, &cli::read_cluster(new)?, arguments.options)
 }
 
 /// Like [`diff`], but for a rollback of `target` to the earlier configuration `cluster`.

@@ -26,7 +26,7 @@ pub(super) struct ExemptionOptions {
     lasts: Option<Duration>,
 }
 
-fn parse_reason(text: &str) -> Result<String, String> {
+pub(super) fn parse_reason(text: &str) -> Result<String, String> {
     let words = text.split_whitespace().join(" ");
     if words.chars().count() > MAX_REASON_CHARACTERS {
         return Err(format!("the reason must not be longer than {MAX_REASON_CHARACTERS} characters"));

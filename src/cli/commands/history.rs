@@ -10,6 +10,7 @@ use super::Selection;
 use super::diff::{DiffOptions, diff_in_etcd};
 use super::load::{LARGE_ROLLBACK_ADVICE, origin, removal_objection, save};
 use super::printing::{json, print};
+use super::rollout::WaitOptions;
 use crate::cli::output::outln;
 use crate::cli::target::{self, EtcdTarget};
 use crate::config::model::Cluster;
@@ -91,14 +92,15 @@ pub(super) async fn editions(target: &EtcdTarget) -> anyhow::Result<Vec<Edition>
 }
 
 /// Returns a text such as `2026-12-21T02:40:12Z by ops@mgmt-1 from /etc/ldms/orion.yaml`.
-pub(super) fn describe_origin(Origin { at_ms, by, file, back_to }: &Origin) -> String {
+pub(super) fn describe_origin(Origin { at_ms, by, file, back_to, reason }: &Origin) -> String {
     let from = match (back_to, file) {
         (Some(number), _) => format!(", rollback to {number}"),
         (None, Some(file)) => format!(" from {file}"),
         (None, None) => String::new(),
     };
     let by = by.as_deref().unwrap_or("another program or an earlier maestro_ctrl");
-    printable(&format!("{} by {by}{from}", utc(*at_ms))).into_owned()
+    let reason = reason.as_ref().map(|reason| format!(", reason: {reason}")).unwrap_or_default();
+    printable(&format!("{} by {by}{from}{reason}", utc(*at_ms))).into_owned()
 }
 
 /// The arguments of `maestro_ctrl rollback`.
@@ -109,7 +111,7 @@ pub(crate) struct RollbackArguments {
     number: Option<u32>,
 
     /// Show how the rollback would affect the running daemons. Nothing is changed
-    #[arg(long, alias = "dry-run")]
+    #[arg(long, alias = "dry-run", conflicts_with = "wait")]
     diff: bool,
 
     /// Refuse a rollback that removes more than this percentage of the producers, daemons, plugins or storage policies
@@ -128,13 +130,16 @@ pub(crate) struct RollbackArguments {
     /// With --diff, exit with status 2 if anything would change
     #[arg(long, requires = "diff")]
     exit_code: bool,
+
+    #[command(flatten)]
+    wait: WaitOptions,
 }
 
 /// Restores an earlier configuration. By default, removals have no limit, because that configuration has been in use.
 ///
 /// # Errors
 /// The configuration is not in the history, its YAML is missing or no longer valid, it removes more than
-/// `--max-removed` allows, or it cannot be saved.
+/// `--max-removed` allows, it cannot be saved, or `--wait` fails.
 pub(crate) async fn rollback(selection: &Selection, arguments: &RollbackArguments) -> anyhow::Result<ExitCode> {
     let target = target::for_rollback(selection).await?;
     let EtcdTarget { store, prefix, .. } = &target;
@@ -161,7 +166,8 @@ pub(crate) async fn rollback(selection: &Selection, arguments: &RollbackArgument
     let objection = |before: &Cluster| removal_objection(before, &cluster, limit, LARGE_ROLLBACK_ADVICE);
     let objection = max_removed.map(|_| &objection as _);
     let terms = SaveOptions { objection, max_removed: Some(limit), draft: Some(&draft) };
-    save(store, prefix, &layout::write(&cluster), terms).await?;
+    let wait = arguments.wait.begin(&target, &cluster).await;
+    save(store, prefix, &layout::write(&cluster), terms, wait).await?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -1,10 +1,13 @@
 //! Loads a cluster into etcd, the main job of `maestro_ctrl`.
 
+use anyhow::bail;
 use clap::Args;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::Selection;
+use super::exemption_options::parse_reason;
 use super::printing::Bar;
+use super::rollout::{Wait, WaitOptions};
 use crate::cli;
 use crate::cli::output::{errln, outln};
 use crate::cli::target;
@@ -22,6 +25,13 @@ pub struct LoadArguments {
     /// value that you give also overrides the limit of the running maestro for this load [default: 25]
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=100))]
     max_removed: Option<u8>,
+
+    /// The reason, such as the ID of a commit, shown in the history (at most 200 characters)
+    #[arg(long, value_name = "TEXT", value_parser = parse_reason)]
+    reason: Option<String>,
+
+    #[command(flatten)]
+    wait: WaitOptions,
 }
 
 /// Reads a cluster YAML file, and writes the etcd keys that have changed. The prefix defaults to the name of the
@@ -32,7 +42,8 @@ pub struct LoadArguments {
 ///
 /// # Errors
 /// The YAML file is unreadable or invalid, it removes too much, it duplicates a cluster that etcd has under another
-/// name, the write fails, or a signal interrupts it. Readers of etcd then still see the previous configuration.
+/// name, the write fails, or a signal interrupts it. Readers of etcd then still see the previous configuration. With
+/// `--wait`, also if the configuration does not take effect.
 pub async fn load(selection: &Selection, arguments: &LoadArguments) -> anyhow::Result<()> {
     let max_removed = arguments.max_removed;
     let ldms_config = selection.yaml()?;
@@ -43,13 +54,15 @@ pub async fn load(selection: &Selection, arguments: &LoadArguments) -> anyhow::R
     let limit = max_removed.unwrap_or(DEFAULT_MAX_REMOVED_PERCENT);
     let objection = |before: &Cluster| removal_objection(before, &cluster, limit, LARGE_REMOVAL_ADVICE);
     let path = std::path::absolute(ldms_config).unwrap_or_else(|_| ldms_config.to_owned());
-    let origin = Origin { file: Some(path.display().to_string()), ..origin() };
+    let reason = arguments.reason.clone().filter(|reason| !reason.is_empty());
+    let origin = Origin { file: Some(path.display().to_string()), reason, ..origin() };
     let target = target::for_loading(selection, &cluster).await?;
     let is_running = target.has_instances().await;
     let summarize = &|before: &Cluster| summarize(before, &cluster, is_running);
     let draft = EditionDraft { origin, yaml: &yaml, cluster: &cluster, summarize };
     let terms = SaveOptions { objection: Some(&objection), max_removed, draft: Some(&draft) };
-    save(&target.store, &target.prefix, &tree, terms).await
+    let wait = arguments.wait.begin(&target, &cluster).await;
+    save(&target.store, &target.prefix, &tree, terms, wait).await
 }
 
 /// Returns the time and author, for the history, of a configuration that the current user loads now.
@@ -79,22 +92,28 @@ pub(super) fn large_removal_message(removal: &Removal, max_removed: u8, advice: 
 /// Saves `tree` as the configuration under `prefix`, and prints what has changed in the cluster and in etcd.
 ///
 /// # Errors
-/// `terms` reject the change, the write fails, or SIGINT or SIGTERM interrupts it.
-pub(super) async fn save(store: &EtcdStore, prefix: &str, tree: &Tree, terms: SaveOptions<'_>) -> anyhow::Result<()> {
+/// `terms` reject the change, the write or the wait fails, or SIGINT or SIGTERM interrupts them.
+pub(super) async fn save(
+    store: &EtcdStore,
+    prefix: &str,
+    tree: &Tree,
+    terms: SaveOptions<'_>,
+    wait: Option<Wait<'_>>,
+) -> anyhow::Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
-    let stop = async {
+    let mut stop = async || {
         tokio::select! {
             _ = interrupt.recv() => {}
             _ = terminate.recv() => {}
         }
     };
     let bar = Bar::new();
-    let saving = store.save_with_options(prefix, tree, terms, |progress| bar.show(&progress), stop);
+    let saving = store.save_with_options(prefix, tree, terms, |progress| bar.show(&progress), stop());
     let report = bar.show_if_slow(saving).await?;
     match &report.edition {
         Some(Edition { number, summary, .. }) => {
-            errln!("{prefix}: loaded as configuration {number}: {}", summary.replace('\n', "\n  "))
+            errln!("{prefix}: loaded as configuration {number}: {}", summary.replace('\n', "\n  "));
         }
         None => errln!("{prefix}: the configuration is unchanged"),
     }
@@ -105,5 +124,9 @@ pub(super) async fn save(store: &EtcdStore, prefix: &str, tree: &Tree, terms: Sa
         report.removed
     );
     outln!("LDMS cluster configuration saved to etcd cluster.");
-    Ok(())
+    let Some(wait) = wait else { return Ok(()) };
+    tokio::select! {
+        outcome = wait.finish(report.revision) => outcome,
+        () = stop() => bail!("interrupted. The configuration is stored, and maestro goes on applying it"),
+    }
 }

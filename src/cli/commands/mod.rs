@@ -22,11 +22,12 @@ mod pause;
 mod plan;
 mod printing;
 mod report;
+mod rollout;
 mod status;
 
 pub use check::{CheckArguments, check};
 pub use delete::{DeleteArguments, delete};
-pub use diff::{DiffArguments, diff};
+pub use diff::{DiffArguments, diff, diff_files};
 pub use diff_live::diff_live;
 pub use drain::{DrainArguments, UndrainArguments, drain, undrain};
 pub use dump::{DumpArguments, dump};

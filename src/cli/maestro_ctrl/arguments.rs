@@ -138,8 +138,9 @@ pub(super) enum Command {
     Check(WithFile<commands::CheckArguments>),
     /// Preview how loading a YAML file would affect the running daemons
     ///
-    /// Nothing is loaded. To see only which producers would move, use `maestro_ctrl plan --ldms_config FILE`.
-    #[command(override_usage = "maestro_ctrl diff [OPTIONS] <FILE>")]
+    /// Nothing is loaded. With two files, the command compares them with each other. To see only which producers would
+    /// move, use `maestro_ctrl plan --ldms_config FILE`.
+    #[command(override_usage = "maestro_ctrl diff [OPTIONS] <FILE> [NEW]")]
     Diff(WithFile<commands::DiffArguments>),
     /// Preview which producers a drain, a failure or a change would move
     ///

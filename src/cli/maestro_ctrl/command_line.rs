@@ -174,7 +174,7 @@ fn unused_selection(command: &Command, selection: &Selection) -> &'static [&'sta
     match command {
         Command::Explain(_) | Command::Import(_) => &["cluster", "prefix", "address", LDMS_CONFIG],
         Command::Check(_) => RUNNING_CLUSTER,
-        Command::Diff(arguments) if arguments.options.live => RUNNING_CLUSTER,
+        Command::Diff(arguments) if arguments.options.live || arguments.options.new.is_some() => RUNNING_CLUSTER,
         // The command lines of the Python program always name etcd and the prefix.
         Command::Generate(_) if selection.ldms_config.is_some() => &["address"],
         Command::Local(_) if selection.ldms_config.is_some() => RUNNING_CLUSTER,

@@ -12,9 +12,10 @@ use anyhow::{Context, bail};
 use clap::CommandFactory;
 use tokio::time::Instant;
 
-use self::arguments::{Arguments, Command};
+use self::arguments::{Arguments, Command, WithFile};
 use self::command_line::{Invocation, Refusal};
 use super::discovery::discover;
+use crate::cli::commands::DiffArguments;
 use crate::cli::output::{errln, outln};
 use crate::cli::{self, LogFormat, LogLevel, Logging, commands};
 
@@ -98,6 +99,7 @@ async fn discover_and_run(mut invocation: Invocation, started: Instant) -> anyho
     let Invocation { command, selection, .. } = &mut invocation;
     let is_offline = match command {
         Command::Check(_) | Command::Explain(_) | Command::Import(_) | Command::Unsupported { .. } => true,
+        Command::Diff(arguments) => arguments.options.new.is_some(),
         Command::Generate(_) => selection.ldms_config.is_some(),
         _ => false,
     };
@@ -122,6 +124,9 @@ async fn run(invocation: &Invocation, started: Instant) -> anyhow::Result<ExitCo
         Command::Report(arguments) => commands::report(selection, arguments).await?,
         Command::Explain(arguments) => commands::explain(arguments)?,
         Command::Check(arguments) => commands::check(selection, &arguments.options)?,
+        Command::Diff(WithFile { options: options @ DiffArguments { new: Some(new), .. }, .. }) => {
+            return commands::diff_files(selection, new, options);
+        }
         Command::Diff(arguments) if arguments.options.live => {
             return commands::diff_live(selection, &arguments.options).await;
         }

@@ -354,7 +354,8 @@ record! {
         /// Subscribes only to the producers whose name matches.
         /// Type: regex. Default: `.*`.
         regex: String as Expression(".*".into()) = "regex", "prdcr_subscribe regex=";
-        /// Maximum bytes per second that the aggregator receives through this subscription.
+        /// Maximum bytes per second that the aggregator receives through this subscription. It limits only a
+        /// `message_tag`: ldmsd ignores it for a `stream`.
         /// Type: size. Default: Unlimited. Requires LDMS 4.5.
         rx_rate: Option<String> as Bytes = "rx_rate", "prdcr_subscribe rx_rate=";
     }

@@ -15,6 +15,8 @@ pub struct Relations {
     /// Aggregators by the hosts and the ports of their endpoints.
     aggregators: BTreeMap<String, BTreeMap<u16, Name>>,
     advertises_to: BTreeMap<Name, BTreeSet<Name>>,
+    /// The inverse of `advertises_to`.
+    advertising: MultiMap<Name>,
     /// The upstream groups from which each aggregator group directly receives metric sets.
     groups_below: BTreeMap<Name, BTreeSet<Name>>,
     /// The inverse of `groups_below`.
@@ -54,6 +56,9 @@ impl Relations {
         for (daemon, group) in cluster.expected_advertisers() {
             relations.advertises_to.entry(daemon.clone()).or_default().insert(group.clone());
         }
+        let pairs =
+            relations.advertises_to.iter().flat_map(|(daemon, all)| all.iter().map(move |group| (group, daemon)));
+        relations.advertising = pairs.map(|(group, daemon)| (group.clone(), daemon.clone())).collect();
         let mut below: BTreeMap<Name, BTreeSet<Name>> =
             cluster.groups.keys().map(|name| (name.clone(), BTreeSet::new())).collect();
         for (aggregator, group) in
@@ -144,7 +149,7 @@ impl Relations {
     }
 
     pub(crate) fn daemons_advertising_to(&self, group: &Name) -> impl Iterator<Item = &Name> {
-        self.advertises_to.iter().filter(move |(_, groups)| groups.contains(group)).map(|(daemon, _)| daemon)
+        self.advertising.get(group).iter()
     }
 
     pub(crate) fn sampler_groups_of(&self, daemon: &Name) -> &[Name] {

@@ -5,7 +5,9 @@
 //! `prdcr_listen`. The producers of an entry without updaters use the updaters of the other entries. ldmsd can
 //! distinguish producers only by name.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+
+use itertools::Itertools;
 
 use super::{AggregatorGroup, Producer, ProducerKind, Updater};
 use crate::util::alternation::distinguishing_patterns;
@@ -20,25 +22,33 @@ const ADVERTISED_PRODUCER_PATTERN: &str = ":[0-9]+$";
 /// whole group is unchanged.
 pub(super) fn narrow_updaters_to_own_producers(group: &mut AggregatorGroup) {
     let known: BTreeSet<&Name> = group.updaters.iter().map(|updater| &updater.name).collect();
-    let mut referenced = BTreeSet::new();
-    referenced
-        .extend(group.producers.values().flat_map(|producer| &producer.updaters).filter(|name| known.contains(name)));
-    let uses = |producer: &Producer, updater: &Updater| {
-        producer.updaters.contains(&updater.name) || !producer.updaters.iter().any(|name| known.contains(name))
-    };
+    let is_known = |name: &&Name| known.contains(name);
+    let referenced: BTreeSet<&Name> =
+        group.producers.values().flat_map(|producer| &producer.updaters).filter(is_known).collect();
+    // An aggregator only connects to a bridge, which has no metric sets to update.
+    let collected: Vec<&Producer> =
+        group.producers.values().filter(|producer| producer.kind != ProducerKind::Bridge).collect();
+    let mut users: BTreeMap<Option<&Name>, BTreeSet<&Name>> = BTreeMap::new();
+    for producer in &collected {
+        // `None` stands for every updater.
+        let updaters = producer.updaters.iter().filter(is_known).map(Some).pad_using(1, |_| None);
+        updaters.for_each(|updater| _ = users.entry(updater).or_default().insert(&producer.name));
+    }
     let listens = !group.listeners.is_empty();
     let producers_of = |updater: &Updater| {
-        // An aggregator only connects to a bridge, which has no metric sets to update.
-        let collected = group.producers.values().filter(|producer| producer.kind != ProducerKind::Bridge);
-        let (own, others): (Vec<&Producer>, Vec<&Producer>) = collected.partition(|producer| uses(producer, updater));
-        let is_for_advertised = listens && (!referenced.contains(&updater.name) || referenced.len() == known.len());
-        let is_for_all = others.is_empty() && is_for_advertised == listens;
-        if updater.producers != [ALL_PRODUCERS_PATTERN] || is_for_all || (own.is_empty() && !is_for_advertised) {
+        if updater.producers != [ALL_PRODUCERS_PATTERN] {
             return updater.producers.clone();
         }
-        let names = |producers: &[&'_ Producer]| producers.iter().map(|producer| producer.name.to_string()).collect();
-        let (own, others): (Vec<String>, Vec<String>) = (names(&own), names(&others));
-        let mut expressions = distinguishing_patterns(&own, &others);
+        let own: BTreeSet<&Name> =
+            [Some(&updater.name), None].iter().filter_map(|key| users.get(key)).flatten().copied().collect();
+        let is_for_advertised = listens && (!referenced.contains(&updater.name) || referenced.len() == known.len());
+        let is_for_all = own.len() == collected.len() && is_for_advertised == listens;
+        if is_for_all || (own.is_empty() && !is_for_advertised) {
+            return updater.producers.clone();
+        }
+        let others = collected.iter().map(|producer| &producer.name).filter(|name| !own.contains(name));
+        let names: Vec<String> = own.iter().map(ToString::to_string).collect();
+        let mut expressions = distinguishing_patterns(&names, others.map(Name::as_str));
         expressions.extend(is_for_advertised.then(|| ADVERTISED_PRODUCER_PATTERN.to_owned()));
         expressions
     };

@@ -348,5 +348,9 @@ fn read_subscription(node: &Node, report: &Report) -> Option<Subscription> {
             "write a separate subscription for each key",
         ),
     }
+    if subscription.stream.is_some() && subscription.rx_rate.as_deref().is_some_and(|rate| rate != "-1") {
+        let help = "remove `rx_rate`, or publish the data as messages and subscribe with `message_tag`";
+        report.warning(node.position, "ldmsd does not apply `rx_rate` to a stream", help);
+    }
     Some(subscription)
 }

@@ -118,6 +118,6 @@ fn warn_if_secret_file_missing(path: &str, position: Position, report: &Report) 
     if !report.is_for_files && !path.has_variable() && !(report.file_exists)(Path::new(path)) {
         let help = "copy the file to each host that runs maestro; without the secret, maestro cannot connect to \
                     the daemons that use it";
-        report.warning(position, format!("secret file `{path}` was not found on this host"), help);
+        report.environment_warning(position, format!("secret file `{path}` was not found on this host"), help);
     }
 }

@@ -11,6 +11,8 @@ use crate::config::yaml::tree;
 pub(crate) enum Purpose {
     /// maestro is to manage the cluster.
     Run,
+    /// Like `Run`, for a text that maestro has written or stored, and that no Python program has read.
+    Validate,
     /// Like `Run`, with notes, and with the further warnings that this function finds in a valid cluster.
     Check(fn(&Cluster) -> Vec<ExtraWarning>),
     /// The daemons run from generated files, so nothing is reported that only concerns maestro's connections to them.
@@ -53,6 +55,7 @@ impl ClusterFile {
 pub(super) fn parse(text: &str, mut report: Report, purpose: Purpose) -> (Option<Cluster>, Vec<Diagnostic>) {
     report.is_for_files = matches!(purpose, Purpose::GenerateFiles | Purpose::GenerateOneFile);
     report.is_for_one_daemon = matches!(purpose, Purpose::GenerateOneFile);
+    report.is_for_check = matches!(purpose, Purpose::Check(_));
     let cluster = tree::parse(text, &report).and_then(|root| read_document(&root, &report));
     if let (Purpose::Check(check), Some(cluster)) = (purpose, &cluster)
         && !report.has_errors()
@@ -61,6 +64,9 @@ pub(super) fn parse(text: &str, mut report: Report, purpose: Purpose) -> (Option
             report.warn_at(&part, message, help);
         }
         super::notes::check(cluster, &report);
+    }
+    if let (Purpose::Run | Purpose::Check(_), Some(cluster), false) = (purpose, &cluster, report.has_errors()) {
+        super::warnings::pairing::check(cluster, &report);
     }
     (cluster.filter(|_| !report.has_errors()), report.into_diagnostics())
 }

@@ -67,7 +67,7 @@ pub fn read_cluster_with(
 ) -> (Option<Cluster>, Vec<Diagnostic>) {
     let mut report = Report::new(file_name, text);
     report.file_exists = file_exists;
-    cluster_file::parse(text, report, Purpose::Run)
+    cluster_file::parse(text, report, Purpose::Validate)
 }
 
 fn read_document(root: &Node, report: &Report) -> Option<Cluster> {

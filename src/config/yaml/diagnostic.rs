@@ -115,6 +115,8 @@ pub(crate) struct Report {
     pub(crate) is_for_files: bool,
     /// Whether only the file of one daemon is generated.
     pub(crate) is_for_one_daemon: bool,
+    /// Whether only the file is judged, and not this host or the other programs of the site.
+    pub(crate) is_for_check: bool,
     /// The position in the file of each [`ClusterPart`], for warnings that are found after parsing.
     positions: RefCell<BTreeMap<ClusterPart, Position>>,
 }
@@ -138,6 +140,7 @@ impl Report {
             is_from_etcd: false,
             is_for_files: false,
             is_for_one_daemon: false,
+            is_for_check: false,
             positions: RefCell::default(),
         }
     }
@@ -192,6 +195,13 @@ impl Report {
 
     pub(crate) fn warning(&self, position: Position, message: impl Into<String>, help: impl Into<String>) {
         self.add(DiagnosticLevel::Warning, position, message.into(), help.into());
+    }
+
+    /// Reports a finding that depends on this host or on other programs. It is no fault of the file, so `check` gives
+    /// only a note.
+    pub(crate) fn environment_warning(&self, position: Position, message: String, help: &str) {
+        let level = if self.is_for_check { DiagnosticLevel::Note } else { DiagnosticLevel::Warning };
+        self.add(level, position, message, help.to_owned());
     }
 
     pub(crate) fn note(&self, position: Position, message: impl Into<String>, help: impl Into<String>) {

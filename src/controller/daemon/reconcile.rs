@@ -241,6 +241,7 @@ impl Reconciler {
 
     fn mark_in_sync(&mut self, outcome: &mut ReconcileOutcome) {
         self.gate.conflicts.on_in_sync();
+        self.view.is_outdated = false;
         if !self.view.in_sync {
             self.view.in_sync = true;
             outcome.needs_replan = true;

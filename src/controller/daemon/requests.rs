@@ -24,6 +24,7 @@ impl Reconciler {
         self.assignment = Some(assignment);
         self.assigned_at = now;
         self.view.in_sync = false;
+        self.view.is_outdated = true;
     }
 
     /// Sets the assignment that the planner has already made, without resetting any backoff.
@@ -50,6 +51,7 @@ impl Reconciler {
 
     /// Records that the configured schedules or options of some plugins have changed.
     pub(in crate::controller) fn on_plugins_changed(&mut self) {
+        self.view.is_outdated = true;
         self.gate.on_desired_state_changed();
     }
 

@@ -42,6 +42,9 @@ pub(in crate::controller) struct DaemonView {
     pub(in crate::controller) responsiveness: Responsiveness,
     /// The daemon matched its desired state when they were last compared.
     pub(in crate::controller) in_sync: bool,
+    /// The daemon has not been in sync since its configuration, its assignment or its connection last changed. Only for
+    /// the status.
+    pub(in crate::controller) is_outdated: bool,
     /// The daemon runs LDMS 4.4.
     pub(in crate::controller) is_v44: bool,
     pub(in crate::controller) source: SourceView,

@@ -11,7 +11,7 @@ use crate::controller::planning::plan_context::PlanInputs;
 use crate::controller::state::ClusterState;
 use crate::report::StatusReason;
 use crate::report::TOGETHER_MS;
-use crate::report::status::{self, Down, Group, Refusal, RunningVersion, Samplers, Status};
+use crate::report::status::{self, Down, Group, Refusal, Rollout, RunningVersion, Samplers, Status};
 use crate::util::{NameSet, Now};
 
 pub(in crate::controller) fn status(
@@ -21,6 +21,8 @@ pub(in crate::controller) fn status(
     now: Now,
 ) -> Status {
     let refusals: Vec<Refusal> = state.daemons.names().flat_map(|name| state.refusals_of(name)).collect();
+    let lagging = state.daemons.iter().filter(|(_, daemon)| daemon.is_up() && daemon.view().is_outdated);
+    let pending = lagging.map(|(name, _)| name).filter(|name| state.refusals_of(name).into_iter().next().is_none());
     Status {
         at_ms: now.wall.as_millis(),
         drained: drained_samplers(state),
@@ -30,6 +32,7 @@ pub(in crate::controller) fn status(
             daemons: configuration.cluster().daemons.len(),
             ..status::Configuration::default()
         },
+        rollout: Rollout { revision: None, pending: pending.cloned().collect() },
         groups: groups(state, inputs, now),
         samplers: samplers(state),
         versions: versions(state),

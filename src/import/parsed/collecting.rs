@@ -160,6 +160,13 @@ impl DaemonParser<'_> {
                 return;
             }
         };
+        if self.is_sent {
+            if command.verb == Verb::UpdtrStart {
+                self.read_sent_schedule(&name, command);
+            }
+            self.started.insert((adds, name));
+            return;
+        }
         // ldmsd ignores these attributes if the start command is in a configuration file.
         for (attribute, _) in command.take_unread() {
             let text = format!(

@@ -3,7 +3,17 @@
 use super::DaemonParser;
 use super::tracked_command::TrackedCommand;
 use crate::config::model::{MatchField, SetMatch, StoragePolicy, Updater, UpdaterMode};
+use crate::import::Location;
 use crate::ldmsd::Verb;
+use crate::util::Interval;
+
+/// Where the commands of an updater stand in their file.
+pub(super) struct UpdaterSource {
+    /// The location of `updtr_add`.
+    pub(super) location: Location,
+    /// For each expression in the updater's `producers`, the number of producers that were added before it.
+    pub(super) reaches: Vec<usize>,
+}
 
 impl DaemonParser<'_> {
     pub(super) fn read_updater(&mut self, command: &TrackedCommand<'_>) {
@@ -11,34 +21,56 @@ impl DaemonParser<'_> {
         if command.get("interval").is_none() {
             return self.omit(format!("updater `{name}` has no `interval`"));
         }
-        let mode = match (command.get("push"), command.get("auto_interval")) {
-            (Some("onchange"), _) => UpdaterMode::OnChange,
-            (Some("true" | "1"), _) => UpdaterMode::Push,
-            (_, Some("true" | "1")) => UpdaterMode::Auto,
-            _ => UpdaterMode::Pull,
+        let [push, auto] = ["push", "auto_interval"].map(|word| command.get(word).map(str::to_ascii_lowercase));
+        let mode = match (push.as_deref(), auto.as_deref()) {
+            (None, None | Some("false")) => UpdaterMode::Pull,
+            (None, Some("true")) => UpdaterMode::Auto,
+            (Some("onchange"), None | Some("false")) => UpdaterMode::OnChange,
+            (Some("true" | "yes"), None | Some("false")) => UpdaterMode::Push,
+            _ => {
+                return self.omit(format!(
+                    "ldmsd rejects updater `{name}`. Write `push=onchange`, `push=true`, `auto_interval=true` or none of them"
+                ));
+            }
         };
         let Some(updater) = self.parse_record::<Updater>(command) else { return };
         self.updater_positions.entry(name.clone()).or_insert(self.parsed.updaters.len());
         self.parsed.updaters.push(Updater { name: name.into(), mode, producers: Vec::new(), ..updater });
-        self.updaters.push(self.location.clone());
+        self.updaters.push(UpdaterSource { location: self.location.clone(), reaches: Vec::new() });
     }
 
     /// Parses `updtr_prdcr_add` and `updtr_match_add`, which select the producers and sets of an updater.
     pub(super) fn read_updater_selection(&mut self, command: &TrackedCommand<'_>) {
         let name = self.required_name(command).unwrap_or_default();
-        let updater = self.updater_positions.get(&name).and_then(|position| self.parsed.updaters.get_mut(*position));
-        let (Some(updater), Some(regex)) = (updater, command.owned("regex")) else {
+        let (Some(&position), Some(regex)) = (self.updater_positions.get(&name), command.owned("regex")) else {
             return self.omit(format!("this command requires `regex` and an earlier `updtr_add` for `{name}`"));
         };
         if command.verb == Verb::UpdtrPrdcrAdd {
-            updater.producers.push(regex);
-            return;
+            self.updaters[position].reaches.push(self.parsed.producers.len());
+            return self.parsed.updaters[position].producers.push(regex);
         }
-        let field = match command.get("match") {
+        let field = match command.get("match").map(str::to_ascii_lowercase).as_deref() {
             Some("schema") => MatchField::Schema,
-            _ => MatchField::Instance,
+            Some("inst") | None => MatchField::Instance,
+            Some(_) => return self.omit("ldmsd rejects this `match`. Write `match=inst` or `match=schema`"),
         };
-        updater.sets.push(SetMatch { regex, field });
+        self.parsed.updaters[position].sets.push(SetMatch { regex, field });
+    }
+
+    /// Reports the schedule in an `updtr_start` that a script sends, if it differs from the one of `updtr_add`.
+    pub(super) fn read_sent_schedule(&mut self, name: &str, command: &TrackedCommand<'_>) {
+        let [interval, offset] = ["interval", "offset"].map(|word| self.interval_attribute(command, word));
+        let is_auto = command.get("auto_interval").map(|word| word.eq_ignore_ascii_case("true"));
+        let Some(updater) = self.updater_positions.get(name).map(|position| &self.parsed.updaters[*position]) else {
+            return;
+        };
+        let added_offset = updater.offset.as_ref().map_or(Some(0), Interval::us);
+        if interval.is_some_and(|interval| interval.us() != updater.interval.us())
+            || offset.is_some_and(|offset| offset.us() != added_offset)
+            || is_auto.is_some_and(|is_auto| is_auto != (updater.mode == UpdaterMode::Auto))
+        {
+            self.omit(format!("`updtr_start` changes the schedule of `{name}`. Move these values to its `updtr_add`"));
+        }
     }
 
     pub(super) fn read_policy(&mut self, command: &TrackedCommand<'_>) {

@@ -12,6 +12,7 @@ impl DaemonParser<'_> {
         self.remark_on_unstarted_objects();
         self.remark_on_missing_offsets();
         self.remark_on_idle_stores();
+        self.limit_selections_to_earlier_producers();
         self.remark_on_idle_updaters();
         self.remark_on_undefined_variables();
         self.remark_on_localhost_listeners();
@@ -80,11 +81,11 @@ impl DaemonParser<'_> {
     fn remark_on_idle_updaters(&mut self) {
         let DaemonParser { parsed, remarks, updaters, .. } = self;
         let collects = !parsed.producers.is_empty() || !parsed.listeners.is_empty();
-        for (updater, location) in std::mem::take(&mut parsed.updaters).into_iter().zip(updaters) {
+        for (updater, source) in std::mem::take(&mut parsed.updaters).into_iter().zip(updaters) {
             if collects && !updater.producers.is_empty() {
                 parsed.updaters.push(updater);
             } else {
-                remarks.omit(location, format!("updater `{}` has no producers", updater.name));
+                remarks.omit(&source.location, format!("updater `{}` has no producers", updater.name));
             }
         }
     }

@@ -2,6 +2,7 @@
 
 mod collecting;
 mod command_line;
+mod command_order;
 mod fetching;
 mod final_checks;
 mod listening;
@@ -32,6 +33,7 @@ use crate::ldmsd::{Command, Verb};
 use crate::util::HasVariable;
 use crate::util::encoding::unescape;
 use crate::util::{Interval, Name};
+use fetching::UpdaterSource;
 use tracked_command::TrackedCommand;
 
 /// The configuration of one daemon, as its commands specify it.
@@ -77,6 +79,7 @@ impl ParsedDaemon {
         let parsed = ParsedDaemon { location, name, host, unconfigured_at, ..ParsedDaemon::default() };
         let mut reader = DaemonParser {
             location: parsed.location.clone(),
+            is_sent: false,
             parsed,
             remarks,
             started: BTreeSet::new(),
@@ -178,11 +181,20 @@ pub(super) fn to_hostlist_name(text: &str) -> Name {
     Name::from(if replaced.is_empty() { "ldmsd" } else { &replaced })
 }
 
+/// Returns whether a command that is not imported changes neither what is collected nor what is stored.
+fn leaves_data_alone(verb: Verb) -> bool {
+    use Verb::{DumpCfg, Example, Exit, LogLevel, LogStatus, Logrotate, Oneshot, QgroupInfo, StatsReset, Usage};
+    [DumpCfg, Example, Exit, LogLevel, LogStatus, Logrotate, Oneshot, QgroupInfo, StatsReset, Usage].contains(&verb)
+        || ["failover_", "profiling"].iter().any(|family| verb.word().starts_with(family))
+}
+
 /// Builds a [`ParsedDaemon`] from its commands, one at a time.
 struct DaemonParser<'r> {
     parsed: ParsedDaemon,
     /// The location of the current command.
     location: Location,
+    /// Whether a script sends the current command to the running daemon.
+    is_sent: bool,
     remarks: &'r mut Remarks,
     /// The started objects, each identified by the verb that adds it and by its name.
     started: BTreeSet<(Verb, String)>,
@@ -192,8 +204,8 @@ struct DaemonParser<'r> {
     unmatched_producers: Vec<String>,
     /// The listeners on `localhost` that only repeat another, each with the text of its omission.
     localhost_listeners: Vec<(Location, String)>,
-    /// The location of each `updtr_add`, in the order of the updaters.
-    updaters: Vec<Location>,
+    /// In the order of the updaters.
+    updaters: Vec<UpdaterSource>,
     /// The position of the first updater of each name.
     updater_positions: HashMap<String, usize>,
     used_variables: BTreeSet<String>,
@@ -201,7 +213,7 @@ struct DaemonParser<'r> {
 
 impl DaemonParser<'_> {
     fn read_line(&mut self, line: &Line, expander: &mut VariableExpander) -> Result<(), Limit> {
-        self.location = line.location.clone();
+        (self.location, self.is_sent) = (line.location.clone(), line.is_sent);
         expander.credit_input(&line.words);
         let words: Vec<&str> = line.words.iter().map(String::as_str).collect();
         self.used_variables.extend(words.iter().copied().flat_map(variables::variable_names).map(str::to_owned));
@@ -255,7 +267,10 @@ impl DaemonParser<'_> {
             }
             verb if verb.is_query() => return,
             _ if self.read_setting(command) || self.read_collecting(command) => {}
-            verb => return self.note(format!("command `{verb}` has no YAML equivalent and is ignored")),
+            verb if leaves_data_alone(verb) => {
+                return self.note(format!("command `{verb}` has no YAML equivalent and is ignored"));
+            }
+            verb => return self.omit(format!("command `{verb}` is not followed. Make its change in the YAML file")),
         }
         for (attribute, _) in command.take_unread() {
             self.note(format!("attribute `{attribute}` of `{}` has no YAML equivalent and is ignored", command.verb));

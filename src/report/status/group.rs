@@ -339,7 +339,7 @@ pub enum UncollectedReason {
 impl UncollectedReason {
     /// Returns whether the daemons are down or unreachable. For a daemon that maestro does not manage, the two cases
     /// look the same: its aggregator has no connection.
-    pub(super) fn is_out_of_reach(&self) -> bool {
+    pub(crate) fn is_out_of_reach(&self) -> bool {
         matches!(self, UncollectedReason::DaemonDown { .. } | UncollectedReason::NotConnected)
     }
 }

@@ -88,7 +88,9 @@ impl Status {
 
     /// Adds the status of another instance. While a daemon or group moves between instances, both may briefly report
     /// it.
-    fn add(&mut self, Status { groups, samplers, versions, refusals, findings, gaps, configuration, .. }: Status) {
+    fn add(&mut self, other: Status) {
+        let Status { groups, samplers, versions, refusals, findings, gaps, configuration, rollout, .. } = other;
+        self.rollout.add(rollout);
         self.add_versions(versions);
         self.gaps = self.gaps.merged_with(&gaps);
         for group in groups {

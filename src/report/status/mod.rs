@@ -18,6 +18,7 @@ pub(crate) mod nodes;
 pub mod notifications;
 pub(super) mod reason;
 mod refusal;
+mod rollout;
 mod status_log;
 mod subscriptions;
 pub mod text;
@@ -35,6 +36,7 @@ pub use hold::Hold;
 pub use join::PeerStatus;
 pub use lacks::lacks;
 pub use refusal::Refusal;
+pub use rollout::Rollout;
 use serde::{Deserialize, Serialize};
 pub use status_log::StatusLog;
 pub use subscriptions::{Arrivals, Subscribed, SubscriptionKind};
@@ -67,6 +69,8 @@ pub struct Status {
     pub is_spare: bool,
     /// The active configuration.
     pub configuration: Configuration,
+    #[serde(default)]
+    pub rollout: Rollout,
     /// The groups of aggregators, those of the lowest level first.
     pub groups: Vec<Group>,
     pub samplers: Samplers,

@@ -28,6 +28,9 @@ const NETWORKS: [(&str, &str); 8] = [
     ("xprt=sock port=411 host=${HOSTNAME}\nlisten xprt=sock port=411 host=localhost", "host=NODE port=411 xprt=sock"),
 ];
 
+const MODES: [&str; 7] =
+    ["", "", "", " auto_interval=False", " auto_interval=True", " push=Yes", " push=ONCHANGE auto_interval=false"];
+
 #[derive(Debug, Clone)]
 struct Site {
     network: (&'static str, &'static str),
@@ -39,7 +42,8 @@ struct Site {
     accepts_advertisers: bool,
     /// For each node: its aggregator, the `reconnect` of its producer, and the interval of its own updater, if any.
     nodes: [(usize, &'static str, Option<&'static str>); NODES.len()],
-    updaters: Vec<(&'static str, &'static str)>,
+    /// For each updater: its interval, its expression, its mode, and how many producers are added before it.
+    updaters: Vec<(&'static str, &'static str, &'static str, usize)>,
     policies: Vec<Option<&'static str>>,
 }
 
@@ -51,7 +55,7 @@ prop_compose! {
         has_other_secret in prop::bool::weighted(0.1),
         accepts_advertisers: bool,
         nodes in prop::array::uniform5((0..2_usize, select(&["5s", "9s"][..]), select(&[None, Some("2000000"), Some("4000000")][..]))),
-        updaters in prop::collection::vec((select(&["2000000", "10000000"][..]), expression()), 0..3),
+        updaters in prop::collection::vec((select(&["2000000", "10000000"][..]), expression(), select(&MODES[..]), 1..8_usize), 0..3),
         policies in prop::collection::vec(prop::option::of(expression()), 0..3),
     ) -> Site {
         Site { network, ignored, auth, has_other_secret, accepts_advertisers, nodes, updaters, policies }
@@ -80,23 +84,39 @@ impl Site {
         let auth = self.auth.replace("/etc", if self.has_other_secret { "/opt" } else { "/etc" });
         let mut text = format!("{auth}listen {}xprt=sock port=500 host=agg{index}\n", self.ignored);
         let mut updaters = self.updaters.clone();
+        let mut producers = Vec::new();
+        let mut sections: BTreeMap<usize, String> = BTreeMap::new();
         for (node, (_, reconnect, interval)) in NODES.into_iter().zip(self.nodes).filter(|(_, node)| node.0 == index) {
             let address = self.network.1.replace("NODE", node);
-            writeln!(
-                text,
-                "prdcr_add name={node} {address} type=active reconnect={reconnect}\nprdcr_start name={node}"
-            )
-            .unwrap();
-            updaters.extend(interval.map(|interval| (interval, node)));
+            producers.push(format!(
+                "prdcr_add name={node} {address} type=active reconnect={reconnect}\nprdcr_start name={node}\n"
+            ));
+            updaters.extend(interval.map(|interval| (interval, node, "", producers.len())));
         }
         if self.accepts_advertisers {
+            // No expression could take later advertisers, and leave out later producers.
+            text.extend(producers.drain(..));
             text += "prdcr_listen_add name=all\nprdcr_listen_start name=all\n";
-        } else if !text.contains("prdcr_add") {
+        } else if producers.is_empty() {
             return text;
         }
-        for (number, (interval, regex)) in updaters.into_iter().enumerate() {
-            writeln!(text, "updtr_add name=u{number} interval={interval} offset=500000").unwrap();
-            writeln!(text, "updtr_prdcr_add name=u{number} regex={regex}\nupdtr_start name=u{number}").unwrap();
+        for (number, (interval, regex, mode, after)) in updaters.into_iter().enumerate() {
+            // An updater without any producer is an omission.
+            let is_matched = |added: &[String]| {
+                added
+                    .iter()
+                    .any(|lines| Regex::new(regex).unwrap().is_match(lines.trim_end().rsplit('=').next().unwrap()))
+            };
+            let place =
+                (after..=producers.len()).find(|count| is_matched(&producers[..*count])).unwrap_or(producers.len());
+            let lines = format!(
+                "updtr_add name=u{number} interval={interval} offset=500000{mode}\n\
+                 updtr_prdcr_add name=u{number} regex={regex}\nupdtr_start name=u{number}\n"
+            );
+            sections.entry(place).or_default().push_str(&lines);
+        }
+        for place in 0..=producers.len() {
+            text.extend(sections.remove(&place).into_iter().chain(producers.get(place).cloned()));
         }
         if !self.policies.is_empty() {
             text += "load name=store_csv\nconfig name=store_csv path=/data\n";
@@ -130,19 +150,26 @@ impl<'f> Daemon<'f> {
 
     /// Returns the settings of the updaters and the containers of the policies that get a producer.
     fn consumers_of(&self, producer: &str) -> BTreeSet<String> {
-        let selects = |verb, name: &str, by_default: bool| {
-            let mut own = self.commands(verb).into_iter().filter(|command| command["name"] == name).peekable();
-            if own.peek().is_none() {
-                by_default
-            } else {
-                own.any(|each| Regex::new(each["regex"]).unwrap().is_match(producer))
-            }
+        let stores = |name: &str| {
+            let own: Vec<_> =
+                self.commands("strgp_prdcr_add").into_iter().filter(|each| each["name"] == name).collect();
+            own.is_empty() || own.iter().any(|each| Regex::new(each["regex"]).unwrap().is_match(producer))
         };
-        let updaters =
-            self.commands("updtr_add").into_iter().filter(|each| selects("updtr_prdcr_add", each["name"], false));
-        let policies =
-            self.commands("strgp_add").into_iter().filter(|each| selects("strgp_prdcr_add", each["name"], true));
-        let settings = updaters.map(|updater| format!("{} {}", updater["interval"], updater["offset"]));
+        // An updater takes a listed producer only by a command that follows the producer's.
+        let later =
+            Daemon(self.0.split_once(&format!("prdcr_add name={producer} ")).map_or(self.0, |(_, later)| later));
+        let takes = |name: &str| {
+            let mut own = later.commands("updtr_prdcr_add").into_iter().filter(|command| command["name"] == name);
+            own.any(|each| Regex::new(each["regex"]).unwrap().is_match(producer))
+        };
+        let updaters = self.commands("updtr_add").into_iter().filter(|each| takes(each["name"]));
+        let policies = self.commands("strgp_add").into_iter().filter(|each| stores(each["name"]));
+        let settings = updaters.map(|updater| {
+            let has = |key, word: &str| updater.get(key).is_some_and(|value| value.eq_ignore_ascii_case(word));
+            let mode =
+                [has("auto_interval", "true"), has("push", "onchange"), has("push", "true") || has("push", "yes")];
+            format!("{} {} {mode:?}", updater["interval"], updater["offset"])
+        });
         settings.chain(policies.map(|policy| policy["container"].to_owned())).collect()
     }
 }
@@ -183,5 +210,17 @@ proptest! {
         if !is_inexpressible {
             prop_assert_eq!(meaning(&startup_files(&read("imported.yaml", &written))), meaning(&files), "{}", written);
         }
+    }
+
+    #[test]
+    fn aggregators_with_equal_updaters_form_one_group(mut site in site()) {
+        site.has_other_secret = false;
+        site.nodes.iter_mut().for_each(|node| node.2 = None);
+        (site.nodes[0].0, site.nodes[4].0) = (0, 1);
+        site.updaters.iter_mut().for_each(|updater| updater.3 = NODES.len());
+        let files = site.files();
+        let texts: Vec<(&str, &str)> = files.iter().map(|(path, text)| (path.as_str(), text.as_str())).collect();
+        let (written, _) = imported(&texts);
+        prop_assert_eq!(read("imported.yaml", &written).groups.len(), 1, "{}", written);
     }
 }

@@ -7,6 +7,7 @@ mod groups;
 mod handwritten;
 mod kept;
 mod launchers;
+mod ldmsd_rules;
 mod remarks;
 mod round_trip;
 mod scripts;

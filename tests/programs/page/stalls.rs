@@ -17,7 +17,7 @@ async fn old_data_is_marked_within_10_s_and_replaced_within_5_s() {
     page.until("#matters", "AGGREGATOR_DOWN").await;
     page.until("#found h2", "sampler-1 on").await;
 
-    maestro.signal("STOP");
+    maestro.process.signal("STOP");
     let stopped = Instant::now();
     sleep_until(stopped + Duration::from_secs(10)).await;
     assert!(page.text("body.old h1").await.contains("maestro is not responding"));
@@ -25,7 +25,7 @@ async fn old_data_is_marked_within_10_s_and_replaced_within_5_s() {
     assert!(page.text("#matters").await.contains("AGGREGATOR_DOWN"), "the last conditions stay");
     assert!(page.text("#found h2").await.contains("sampler-1 on"));
 
-    maestro.signal("CONT");
+    maestro.process.signal("CONT");
     sleep_until(Instant::now() + Duration::from_secs(5)).await;
     assert_eq!(page.count("body.old").await, 0);
     site.sim_command("kill", &["top"]);

@@ -132,7 +132,7 @@ fn disagreements(seed: u64) -> Vec<String> {
         .filter(|(node, _)| world.cluster.daemons.contains_key(node))
     {
         let mut after_us = period_us.start;
-        for gap in gaps.iter().cloned().chain([period_us.end..period_us.end]) {
+        for gap in gaps.iter().cloned().chain(std::iter::once(period_us.end..period_us.end)) {
             // Each end of a stretch with rows borders on a gap.
             let (_, missing_s) = keeper.reported_s(&world, &node, &(after_us..gap.start));
             if missing_s > 2.0 * bound_s {

@@ -80,7 +80,7 @@ impl fmt::Display for Awaited {
 }
 
 /// The time between two queries of `--wait`.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+pub(in crate::cli::commands) const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long `--wait` continues without a leader. That covers a restart of maestro and an election.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -89,17 +89,20 @@ const BYPASS_TIME: Duration = Duration::from_secs(40);
 /// A store that has not begun to work in this time needs an operator.
 const STORE_PATIENCE: Duration = Duration::from_secs(60);
 
+/// Returns the status if an instance leads, and otherwise the reason.
+pub(in crate::cli::commands) async fn leader_status(maestro: &Finder) -> Result<Status, String> {
+    let status: Status = maestro.query("/status").await.map_err(|error| format!("{error:#}"))?;
+    status.why_no_leader().map_or(Ok(status), Err)
+}
+
 /// Returns the status if an instance leads, and otherwise what to wait for.
 pub(super) async fn status_with_leader(maestro: &Finder) -> Result<Status, Awaited> {
-    let status: Status = query(maestro, "/status").await?;
-    match status.why_no_leader() {
-        Some(reason) => Err(Awaited::Maestro(reason)),
-        // The aggregators would look as if they had left the configuration, which ends the wait.
-        None if status.groups.is_empty() => {
-            Err(Awaited::Maestro("it has not applied its configuration yet".to_owned()))
-        }
-        None => Ok(status),
+    let status = leader_status(maestro).await.map_err(Awaited::Maestro)?;
+    // The aggregators would look as if they had left the configuration, which ends the wait.
+    if status.groups.is_empty() {
+        return Err(Awaited::Maestro("it has not applied its configuration yet".to_owned()));
     }
+    Ok(status)
 }
 
 pub(super) async fn query<T: DeserializeOwned>(maestro: &Finder, path: &str) -> Result<T, Awaited> {

@@ -10,6 +10,7 @@ mod data;
 mod hints;
 mod instances;
 mod offsets;
+pub(super) mod pairing;
 mod placement;
 mod set_names;
 pub(super) mod spelling;

@@ -1,6 +1,6 @@
 //! `daemons`: writes every ldmsd and the endpoints that it listens on.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use serde_yaml::Value;
 
@@ -24,7 +24,11 @@ pub(super) fn section(cluster: &Cluster, aggregators: &[Entry<'_>]) -> Vec<Value
     let mut entries: Vec<(&Name, Vec<&Daemon>)> =
         entries.into_iter().map(|((group, _), daemons)| (group, daemons)).collect();
     entries.sort_by_key(|(_, daemons)| daemons.first().and_then(|daemon| levels.get(&daemon.name)));
-    entries.into_iter().map(|(group, daemons)| write_entry(group, daemons)).collect()
+    let mut orders: HashMap<&Name, BTreeMap<Name, usize>> = HashMap::new();
+    let order_of =
+        |group: &Name| hostlist::expand(group).unwrap_or_default().into_iter().map(Name::from).zip(0..).collect();
+    let write = |(group, daemons)| write_entry(group, orders.entry(group).or_insert_with(|| order_of(group)), daemons);
+    entries.into_iter().map(write).collect()
 }
 
 /// The properties that the daemons of one entry share. Names, hosts and ports may differ, as may the numbers in the
@@ -63,10 +67,9 @@ fn ordered_endpoints(daemon: &Daemon) -> Vec<&Endpoint> {
     endpoints
 }
 
-fn write_entry(group: &Name, mut daemons: Vec<&Daemon>) -> Value {
+/// `order` has the position of each name in the hostlist of `group`.
+fn write_entry(group: &Name, order: &BTreeMap<Name, usize>, mut daemons: Vec<&Daemon>) -> Value {
     // Keep the order of the group's hostlist if it names exactly these daemons.
-    let order: BTreeMap<Name, usize> =
-        hostlist::expand(group).unwrap_or_default().into_iter().map(Name::from).zip(0..).collect();
     let is_named = order.len() == daemons.len() && daemons.iter().all(|daemon| order.contains_key(&daemon.name));
     if is_named {
         daemons.sort_by_key(|daemon| order.get(&daemon.name));
