@@ -12,6 +12,7 @@ use crate::desired::{
 };
 use crate::ldmsd::Numbering;
 use crate::report::catalog::events::daemons::Unsupported;
+use crate::report::catalog::severity::GRACE_PERIOD;
 use crate::report::catalog::storage::SuspectedPolicies;
 use crate::util::{Name, Now};
 
@@ -40,6 +41,9 @@ impl Reconciler {
         let left_out =
             self.view.producers.iter().filter(|(name, view)| view.is_left_out && assignment.advertised.contains(*name));
         config.left_out = left_out.map(|(name, _)| name.clone()).collect();
+        let taken_over_at = self.up_since + GRACE_PERIOD;
+        config.tunes_timers = now.mono >= taken_over_at;
+        outcome.requeue_by((!config.tunes_timers && !config.advertised.is_empty()).then_some(taken_over_at));
         self.is_shared = site.is_shared(self.name(), &self.observed);
         if self.is_shared {
             site.restrict_to_own_producers(self.name(), &mut config, &self.observed);

@@ -70,6 +70,14 @@ fn is_temporary(command: &Command) -> bool {
     command.get(Attribute::Name).is_some_and(|name| name.starts_with("boost-"))
 }
 
+/// Returns whether a command sets the `reconnect` of advertised producers, which no file can.
+fn shortens_advertised_timers(command: &Command) -> bool {
+    let is_advertised = |regex: &str| regex.split('|').all(|name| name.contains(':'));
+    command.verb == Verb::PrdcrStartRegex
+        && command.get(Attribute::Reconnect).is_some()
+        && command.get(Attribute::Regex).is_some_and(is_advertised)
+}
+
 /// Returns whether a command only prepares a failover, for which a file has no use: an aggregator gets the stopped
 /// producers of the others, with updaters that list them, and an advertising sampler connects to every aggregator.
 fn prepares_failover(command: &Command) -> bool {
@@ -96,6 +104,7 @@ pub(crate) fn judge_generated_files(scenario: &GeneratedFiles) -> Judgement {
     let is_expected = |daemon: &Name, command: &Command| {
         repeats_unreported_setting(command, &files[daemon])
             || is_temporary(command)
+            || shortens_advertised_timers(command)
             || (scenario.has_second_aggregator && prepares_failover(command))
     };
     let needless = selected_commands(&world, begin_us, |daemon, command| !is_expected(daemon, command));

@@ -101,8 +101,10 @@ fn subscriptions_counted_by_a_daemon_are_not_seen_as_foreign_commands() {
             world.start_maestro();
             world.run_for(3 * SECOND_US);
         }
-        let sent: Vec<String> = world.history.commands_since(settled_us).map(|sent| sent.command.to_string()).collect();
-        assert_eq!(sent, [""; 0], "seed {seed}");
+        // Advertised producers get their timers a little after the start.
+        let sent =
+            world.history.commands_since(settled_us).filter(|sent| sent.command.get(Attribute::Reconnect).is_none());
+        assert_eq!(sent.map(|sent| sent.command.to_string()).collect::<Vec<_>>(), [""; 0], "seed {seed}");
         // After a failover, the new connections subscribe again, which increments the samplers' configuration counters.
         world.kill(&name("l1-agg-1"));
         world.run_for(20 * SECOND_US);

@@ -172,7 +172,7 @@ fn advertised_producer_whose_host_name_is_unknown_keeps_the_long_timer() {
         world.set_conditions(&aggregator, conditions.clone());
     }
     let timers_us = |world: &mut World| -> Vec<u64> {
-        world.run_for(60 * SECOND_US);
+        world.run_for(20 * SECOND_US);
         let all =
             names("agg", MACHINE.aggregators).into_iter().filter_map(|agg| world.producers_on(&agg).remove(&producer));
         all.filter_map(|found| found.reconnect_us).collect()
@@ -180,6 +180,9 @@ fn advertised_producer_whose_host_name_is_unknown_keeps_the_long_timer() {
     assert!(timers_us(&mut world).into_iter().min().unwrap() > 600 * SECOND_US);
     world.kill(&node);
     assert!(timers_us(&mut world).into_iter().min().unwrap() > 600 * SECOND_US);
+    names("agg", MACHINE.aggregators).iter().for_each(|agg| world.set_conditions(agg, Conditions::default()));
+    world.restart(&node);
+    assert_eq!(timers_us(&mut world).into_iter().min(), Some(MACHINE.interval_us / 2));
 }
 
 #[test]
