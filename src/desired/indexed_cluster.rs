@@ -9,7 +9,7 @@ use super::config::{AdvertiserWanted, ProducerDefinition};
 use super::derived_names::Suffix;
 use super::plugin_config::PerNodeOptions;
 use crate::config::model::{
-    AdvertisedDaemons, AggregatorGroup, AuthDomain, Cluster, MatchField, Relations, UpdaterMode,
+    AdvertisedDaemons, AggregatorGroup, AuthDomain, Cluster, FastestPlugins, MatchField, Relations, UpdaterMode,
 };
 use crate::ldmsd::PluginProperty;
 use crate::ldmsd::observation::ObservedProducer;
@@ -32,6 +32,10 @@ pub struct IndexedCluster {
     shared_hosts: OnceLock<Arc<BTreeSet<String>>>,
     /// Derived on first use, like `groups`.
     has_unmanaged_sources: OnceLock<bool>,
+    /// The result of [`IndexedCluster::updater_intervals`] for each group. Derived on first use, like `groups`.
+    updater_intervals: OnceLock<BTreeMap<Name, BTreeSet<Option<Duration>>>>,
+    /// Derived on first use, like `groups`.
+    fastest_plugins: OnceLock<FastestPlugins>,
     /// The producers of each group that are aggregators themselves.
     aggregators_below: BTreeMap<Name, BTreeSet<Name>>,
     /// The groups of which a producer is an aggregator. Unlike `aggregators_below`, this includes bridges.
@@ -72,10 +76,26 @@ impl IndexedCluster {
             groups,
             shared_hosts: OnceLock::new(),
             has_unmanaged_sources: OnceLock::new(),
+            updater_intervals: OnceLock::new(),
+            fastest_plugins: OnceLock::new(),
             aggregators_below,
             per_node,
             set_patterns,
         }
+    }
+
+    /// Returns the distinct intervals of a group's updaters; `None` for one that follows the samplers, or is unknown.
+    pub(crate) fn updater_intervals(&self, group: &Name) -> impl Iterator<Item = Option<Duration>> {
+        let of_group = |group: &AggregatorGroup| {
+            let updaters = group.updaters.iter();
+            updaters.map(|updater| updater.interval.duration().filter(|_| updater.mode != UpdaterMode::Auto)).collect()
+        };
+        let of_all = || self.cluster.groups.iter().map(|(name, group)| (name.clone(), of_group(group))).collect();
+        self.updater_intervals.get_or_init(of_all).get(group).into_iter().flatten().copied()
+    }
+
+    pub(crate) fn fastest_plugins(&self) -> FastestPlugins {
+        *self.fastest_plugins.get_or_init(|| FastestPlugins::of(&self.cluster))
     }
 
     pub(super) fn shared_hosts(&self) -> &Arc<BTreeSet<String>> {
@@ -97,14 +117,15 @@ impl IndexedCluster {
 
     /// Returns whether an `auto` updater on any later level fetches the metric sets of an aggregator.
     pub(crate) fn is_upstream_of_auto(&self, aggregator: &Name) -> bool {
-        self.relations.group_of(aggregator).is_some_and(|group| {
-            self.hint_delays.keys().any(|later| self.relations.all_upstream_groups(later).contains(group))
-        })
+        let group = self.relations.group_of(aggregator).filter(|_| !self.hint_delays.is_empty());
+        let reached = self.relations.with_downstream_groups(group);
+        reached.into_iter().any(|later| Some(later) != group && self.hint_delays.contains_key(later))
     }
 
     /// Takes over the plugins of a cluster that differs only in their schedules and options.
     pub fn reschedule(&mut self, cluster: &Cluster) {
         self.per_node = PerNodeOptions::of(cluster);
+        self.fastest_plugins.take();
         Arc::make_mut(&mut self.cluster).plugins.clone_from(&cluster.plugins);
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::Scenario;
 use crate::config::model::parse_share_name;
-use crate::config::model::{AggregatorGroup, Cluster, Pace, Relations, Routes};
+use crate::config::model::{AggregatorGroup, Cluster, FastestPlugins, Pace, Relations, Routes};
 use crate::controller::match_renamed_groups;
 use crate::placement::{Candidate, PlacementInput, Reach, Tolerance, Unit, Weight};
 use crate::util::Name;
@@ -21,17 +21,19 @@ pub fn configured(now: &BTreeMap<Name, PlacementInput>, cluster: &Cluster) -> BT
         match_renamed_groups(cluster, before.iter().map(|(name, aggregators)| (*name, aggregators.as_slice())));
     let known: BTreeMap<&Name, &Candidate> =
         now.values().flat_map(|situation| &situation.candidates).map(|each| (&each.name, each)).collect();
-    let is_elsewhere = |name: &Name| cluster.groups.values().any(|group| group.aggregators.contains(name));
     let nothing = PlacementInput::default();
     let relations = Relations::of(cluster);
+    let is_elsewhere = |name: &Name| relations.group_of(name).is_some();
+    let (advertisers, no_advertisers) = (advertisers(cluster, &relations), Advertisers::new());
+    let fastest = FastestPlugins::of(cluster);
     let resolved = Arc::new(cluster.clone()).resolved_for_daemons();
     let routes = Routes::of(&resolved, &relations);
     let carried_over = |(name, group): (&Name, &AggregatorGroup)| {
         let previous = predecessors.get(name).and_then(|previous| now.get(*previous)).unwrap_or(&nothing);
-        let advertisers = advertisers(cluster, &relations, name);
-        let mut scenario = carry_over(previous, group, &advertisers, cluster, &known, &is_elsewhere);
+        let advertisers = advertisers.get(name).unwrap_or(&no_advertisers);
+        let mut scenario = carry_over(previous, group, advertisers, cluster, &known, &is_elsewhere);
         scenario.situation.add_routes(&routes, name);
-        scenario.situation.pace = Pace::of(cluster, &relations, group);
+        scenario.situation.pace = Pace::of(cluster, &relations, fastest, group);
         (name.clone(), scenario)
     };
     let kept: BTreeSet<&Name> = predecessors.values().copied().collect();
@@ -45,28 +47,27 @@ pub fn configured(now: &BTreeMap<Name, PlacementInput>, cluster: &Cluster) -> BT
     ended.chain(cluster.groups.iter().map(carried_over)).collect()
 }
 
-/// Returns the daemons that advertise themselves to a group, each with the aggregators that it names.
-fn advertisers<'a>(
-    cluster: &'a Cluster,
-    relations: &'a Relations,
-    group: &Name,
-) -> BTreeMap<&'a Name, BTreeSet<&'a Name>> {
-    let mut advertisers: BTreeMap<&Name, BTreeSet<&Name>> = BTreeMap::new();
+/// The daemons that advertise themselves to a group, each with the aggregators that it names.
+type Advertisers<'a> = BTreeMap<&'a Name, BTreeSet<&'a Name>>;
+
+/// Returns the advertisers by group.
+fn advertisers<'a>(cluster: &'a Cluster, relations: &'a Relations) -> BTreeMap<&'a Name, Advertisers<'a>> {
+    let mut by_group: BTreeMap<&Name, Advertisers<'_>> = BTreeMap::new();
     for advertiser in cluster.samplers.values().flat_map(|entry| &entry.advertisers) {
         let named = advertiser.targets.iter().filter_map(|target| relations.aggregator_at(&target.host, target.port));
-        let members: Vec<&Name> = named.filter(|aggregator| relations.group_of(aggregator) == Some(group)).collect();
-        for daemon in advertiser.daemons.iter().filter(|_| !members.is_empty()) {
-            advertisers.entry(daemon).or_default().extend(&members);
+        for (group, aggregator) in named.filter_map(|aggregator| Some((relations.group_of(aggregator)?, aggregator))) {
+            let own = by_group.entry(group).or_default();
+            advertiser.daemons.iter().for_each(|daemon| _ = own.entry(daemon).or_default().insert(aggregator));
         }
     }
-    advertisers
+    by_group
 }
 
 /// Returns the scenario for a group that succeeds the group `previous`.
 fn carry_over(
     previous: &PlacementInput,
     group: &AggregatorGroup,
-    advertisers: &BTreeMap<&Name, BTreeSet<&Name>>,
+    advertisers: &Advertisers<'_>,
     cluster: &Cluster,
     known: &BTreeMap<&Name, &Candidate>,
     is_elsewhere: &dyn Fn(&Name) -> bool,

@@ -6,9 +6,11 @@
 //! - `tokens`: splits an expression as `regcomp` does.
 //! - `bracket`: the bytes that a bracket expression matches.
 //! - `translation`: the same expression in the syntax of the `regex` crate.
+//! - `lists`: expressions that only list names.
 //! - `perl`: syntax that has another meaning in Perl and Python.
 
 mod bracket;
+pub(super) mod lists;
 mod perl;
 #[cfg(test)]
 mod tests;
@@ -21,7 +23,7 @@ use ::regex::bytes::{RegexSet, RegexSetBuilder};
 
 use super::HasVariable;
 use super::ParseError;
-use super::alternation::{alternation, names_in};
+use lists::{alternation, names_in};
 use translation::{Untranslatable, translate};
 
 /// The characters that have a special meaning in an expression.

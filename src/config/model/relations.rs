@@ -97,10 +97,38 @@ impl Relations {
         below
     }
 
+    /// Returns the groups that have a storage policy, and all groups upstream of them.
+    pub(crate) fn groups_towards_stores<'a>(&'a self, cluster: &'a Cluster) -> BTreeSet<&'a Name> {
+        let storing = cluster.groups.iter().filter(|(_, group)| !group.stores.is_empty());
+        storing.flat_map(|(name, _)| self.all_upstream_groups(name).into_iter().chain([name])).collect()
+    }
+
+    /// Returns all daemons whose data can reach an aggregator group, some of them more than once.
+    pub(crate) fn all_upstream_daemons<'a>(
+        &'a self,
+        cluster: &'a Cluster,
+        group: &'a Name,
+    ) -> impl Iterator<Item = &'a Name> {
+        let sources = move |name: &'a Name| {
+            let producers = cluster.groups.get(name).into_iter().flat_map(|group| group.producers.values());
+            let collected = producers.filter(|producer| producer.kind != ProducerKind::Bridge);
+            collected.map(|producer| &producer.daemon).chain(self.daemons_advertising_to(name))
+        };
+        self.all_upstream_groups(group).into_iter().chain([group]).flat_map(sources)
+    }
+
     /// Returns all groups that a daemon's data can reach, directly or indirectly.
     pub(crate) fn all_downstream_groups<'a>(&'a self, daemon: &Name) -> BTreeSet<&'a Name> {
+        self.with_downstream_groups(self.groups_above(daemon))
+    }
+
+    /// Returns some groups, and all that their data can reach.
+    pub(crate) fn with_downstream_groups<'a>(
+        &'a self,
+        groups: impl IntoIterator<Item = &'a Name>,
+    ) -> BTreeSet<&'a Name> {
         let mut above = BTreeSet::new();
-        let mut next = Vec::from_iter(self.groups_above(daemon));
+        let mut next = Vec::from_iter(groups);
         while let Some(group) = next.pop() {
             if above.insert(group) {
                 next.extend(self.groups_beyond.get(group).into_iter().flatten());

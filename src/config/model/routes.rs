@@ -182,7 +182,7 @@ impl<'a> Routes<'a> {
 
     /// Returns whether this configuration has a set that a group no longer fetches, although it did under `before`.
     pub(crate) fn drops_sets(&self, group: &Name, before: &Routes<'_>, group_before: &Name) -> bool {
-        before.daemons_upstream_of(group_before).any(|daemon| {
+        before.relations.all_upstream_daemons(before.cluster, group_before).any(|daemon| {
             self.any_own_set(daemon, &|set| {
                 !self.can_reach(daemon, set, &|found, _| found == group)
                     && before.can_reach(daemon, set, &|found, _| found == group_before)
@@ -242,19 +242,10 @@ impl<'a> Routes<'a> {
             .filter_map(|(group, producer)| Some((group, self.groups.get(group)?, producer)))
     }
 
-    /// Returns the daemons whose data can reach a group, some of them more than once.
-    fn daemons_upstream_of<'s>(&'s self, group: &'s Name) -> impl Iterator<Item = &'s Name> {
-        let groups = self.relations.all_upstream_groups(group).into_iter().chain([group]);
-        groups.filter_map(|name| self.cluster.groups.get_key_value(name)).flat_map(|(name, group)| {
-            let listed = group.producers.values().map(|producer| &producer.daemon);
-            listed.chain(self.relations.daemons_advertising_to(name))
-        })
-    }
-
     /// Returns whether `predicate` holds for a set that a daemon samples or may collect.
     fn any_offered_set(&self, daemon: &Name, predicate: &dyn Fn(SetIdentity<'_>) -> bool) -> bool {
         let Some(group) = self.relations.group_of(daemon) else { return self.any_own_set(daemon, predicate) };
-        self.daemons_upstream_of(group).chain([daemon]).any(|sampler| {
+        self.relations.all_upstream_daemons(self.cluster, group).chain([daemon]).any(|sampler| {
             self.any_own_set(sampler, &|set| {
                 (sampler == daemon || self.can_reach(sampler, set, &|found, _| found == group)) && predicate(set)
             })

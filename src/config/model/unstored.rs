@@ -15,11 +15,9 @@ impl SamplerGroup {
     ) -> Vec<&'c str> {
         let collecting = self.daemons.first().and_then(|daemon| relations.groups_above(daemon).next());
         let Some(collecting) = collecting else { return Vec::new() };
-        let storing = cluster.groups.iter().filter(|(name, group)| {
-            !group.stores.is_empty()
-                && (*name == collecting || relations.all_upstream_groups(name).contains(collecting))
-        });
-        let policies: Vec<&StoragePolicy> = storing.flat_map(|(_, group)| group.stores.values()).collect();
+        let reached =
+            relations.with_downstream_groups([collecting]).into_iter().filter_map(|name| cluster.groups.get(name));
+        let policies: Vec<&StoragePolicy> = reached.flat_map(|group| group.stores.values()).collect();
         if policies.is_empty() || !policies.iter().all(|policy| is_valid(policy)) {
             return Vec::new();
         }

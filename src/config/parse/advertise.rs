@@ -1,7 +1,5 @@
 //! `advertise`: reads which daemons advertise themselves to which aggregators.
 
-use std::collections::BTreeSet;
-
 use super::daemons::Daemons;
 use crate::config::model::{Advertiser, AdvertiserTarget, Daemon, Endpoint};
 use crate::config::yaml::diagnostic::Report;
@@ -16,13 +14,6 @@ use crate::util::words::pluralize;
 pub(super) struct Advertisement {
     pub(super) advertiser: Advertiser,
     pub(super) endpoints: Vec<Name>,
-}
-
-impl Advertisement {
-    /// Returns whether the advertisement goes to one of these hosts and ports.
-    pub(super) fn reaches(&self, addresses: &BTreeSet<(&str, u16)>) -> bool {
-        self.advertiser.targets.iter().any(|target| addresses.contains(&(target.host.as_str(), target.port)))
-    }
 }
 
 /// Reads an `advertise` entry. Either `to` names endpoints of aggregators, or `hosts`, `port`, `xprt` and `auth`

@@ -3,6 +3,8 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
+use itertools::Itertools;
+
 use super::advertise::{self, Advertisement};
 use super::daemons::Daemons;
 use super::listeners;
@@ -83,12 +85,16 @@ impl PendingGroups {
                 ),
             }
         }
+        let by_address = advertisements.iter().flat_map(|each| {
+            each.advertiser.targets.iter().map(move |target| ((target.host.as_str(), target.port), each))
+        });
+        let by_address = by_address.into_group_map();
         for group in self.groups.values_mut().filter(|group| !group.listeners.is_empty()) {
             let listening = group.aggregators.iter().filter_map(|name| daemons.by_name.get(name));
             let addresses: BTreeSet<(&str, u16)> = listening
                 .flat_map(|daemon| daemon.endpoints.iter().map(|endpoint| (daemon.host_of(endpoint), endpoint.port)))
                 .collect();
-            let received = advertisements.iter().filter(|advertisement| advertisement.reaches(&addresses));
+            let received = addresses.iter().filter_map(|address| by_address.get(address)).flatten();
             let expected = group.listeners.values().flat_map(|listener| &listener.endpoints);
             let advertised: BTreeSet<&Name> =
                 received.flat_map(|advertisement| &advertisement.endpoints).chain(expected).collect();

@@ -9,13 +9,13 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::config::model::{AggregatorGroup, Pace, Plugin, Updater, UpdaterMode};
+use crate::config::model::{AggregatorGroup, Pace};
 use crate::desired::IndexedCluster;
 use crate::dry_run::MoveLosses;
 use crate::ldmsd::timing::{CONNECT_TIME, SETTLING_TIME};
+use crate::util::Name;
 use crate::util::time::micros;
 use crate::util::words::{are, pluralize};
-use crate::util::{Interval, Name};
 
 /// How long an aggregator does not update a metric set after looking it up.
 const LOOKUP_PAUSE_US: u64 = micros(SETTLING_TIME);
@@ -59,13 +59,7 @@ impl fmt::Display for Loss {
 
 /// Returns the shortest time for which any sampler buffers its samples. A slower updater misses some.
 pub(super) fn buffered_us(site: &IndexedCluster) -> u64 {
-    shortest_us(site, Plugin::buffered_samples)
-}
-
-/// Returns the shortest time that any sampler needs to take `samples(plugin)` samples.
-fn shortest_us(site: &IndexedCluster, samples: impl Fn(&Plugin) -> u64) -> u64 {
-    let time_us = |plugin: &Plugin| Some(positive_us(plugin.interval.as_ref()?)?.saturating_mul(samples(plugin)));
-    site.cluster.plugins.values().filter_map(time_us).min().unwrap_or(LOOKUP_PAUSE_US)
+    site.fastest_plugins().buffer_time.map_or(LOOKUP_PAUSE_US, micros)
 }
 
 /// Returns the loss when a daemon re-creates a metric set. `sampled_us` is the sampling interval, or `None` if only the
@@ -76,7 +70,8 @@ pub(super) fn of_new_set(site: &IndexedCluster, daemon: &Name, sampled_us: Optio
 
 /// Returns the loss when aggregators reconnect to a daemon.
 pub(super) fn of_new_connection(site: &IndexedCluster, daemon: &Name) -> Loss {
-    worst_downstream_loss(site, daemon, |tick_us| samples(tick_us, shortest_us(site, |_| 1), CONNECT_DELAY_US))
+    let sampled_us = site.fastest_plugins().interval.map_or(LOOKUP_PAUSE_US, micros);
+    worst_downstream_loss(site, daemon, |tick_us| samples(tick_us, sampled_us, CONNECT_DELAY_US))
 }
 
 /// Returns the loss when aggregators of a group take over producers that another aggregator has just stopped.
@@ -89,7 +84,7 @@ pub(super) fn of_takeover(site: &IndexedCluster, group: &Name) -> Loss {
 /// Returns the loss when aggregators of a group hand over producers.
 pub(super) fn of_handover(site: &IndexedCluster, group: &AggregatorGroup) -> Loss {
     let count = |samples: u64| usize::try_from(samples).unwrap_or(usize::MAX);
-    match Pace::of(&site.cluster, &site.relations, group).map(MoveLosses::from) {
+    match Pace::of(&site.cluster, &site.relations, site.fastest_plugins(), group).map(MoveLosses::from) {
         Some(MoveLosses { handover, buffered: 1.., .. }) => Loss::Samples(count(handover)),
         Some(MoveLosses { handover: handover @ 1.., .. }) => Loss::SamplesAbove(count(handover)),
         _ => Loss::Nothing,
@@ -98,10 +93,8 @@ pub(super) fn of_handover(site: &IndexedCluster, group: &AggregatorGroup) -> Los
 
 /// Returns the largest loss at any level downstream of a daemon. `lost` maps an updater's interval to lost samples.
 fn worst_downstream_loss(site: &IndexedCluster, daemon: &Name, lost: impl Fn(Option<u64>) -> usize) -> Loss {
-    let groups = site.groups_downstream_of([daemon]).into_iter().map(|name| &site.cluster.groups[name]);
-    let tick_us =
-        |updater: &Updater| if updater.mode == UpdaterMode::Auto { None } else { positive_us(&updater.interval) };
-    groups.flat_map(|group| &group.updaters).map(tick_us).map(lost).max().map_or(Loss::Nothing, Loss::Samples)
+    let intervals = site.groups_downstream_of([daemon]).into_iter().flat_map(|name| site.updater_intervals(name));
+    intervals.map(|interval| lost(interval.map(micros).filter(|us| *us > 0))).max().map_or(Loss::Nothing, Loss::Samples)
 }
 
 /// Returns how many samples are missed if a set must be looked up after a delay of `after_us`. An updater without an
@@ -111,10 +104,6 @@ fn samples(tick_us: Option<u64>, sampled_us: u64, after_us: u64) -> usize {
     let gap_us = after_us + tick_us + tick_us * (LOOKUP_PAUSE_US / tick_us + 1);
     let step_us = tick_us.max(sampled_us);
     usize::try_from((gap_us + step_us / 2) / step_us).unwrap_or(usize::MAX).saturating_sub(1)
-}
-
-fn positive_us(interval: &Interval) -> Option<u64> {
-    interval.us().and_then(|us| u64::try_from(us).ok()).filter(|us| *us > 0)
 }
 
 #[cfg(test)]

@@ -33,7 +33,7 @@ pub use self::summary::summarize;
 pub use self::takeover::{Remark, RemarkKind, Takeover, predict_takeover};
 use crate::config::model::Cluster;
 use crate::controller::match_renamed_groups;
-use crate::desired::IndexedCluster;
+use crate::desired::{IndexedCluster, Subject};
 use crate::placement::PlacementInput;
 use crate::util::{Name, NameSet};
 
@@ -80,6 +80,7 @@ pub fn consequences(
 
 /// The options of an object, taken from its commands. The values of a repeated option are joined by commas.
 type Options = BTreeMap<String, String>;
+type Objects = BTreeMap<Subject, Options>;
 
 /// A comparison of two configurations, with the changes found so far.
 struct Comparison<'a> {

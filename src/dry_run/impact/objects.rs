@@ -12,8 +12,8 @@ use super::plugins::Configs;
 use super::skips::{self, NewSkips};
 use super::updaters::Updaters;
 use super::{
-    Change, ChangeKind, Comparison, Consequence, Loss, Object, OptionChange, OptionValues, Options, differing, losses,
-    stores, unchecked,
+    Change, ChangeKind, Comparison, Consequence, Loss, Object, Objects, OptionChange, OptionValues, Options, differing,
+    losses, stores, unchecked,
 };
 use crate::config::model::{Pushing, Routes, Skip};
 use crate::desired::{
@@ -25,7 +25,6 @@ use crate::util::{Interval, Name, excerpt};
 
 /// The option that marks a service as disabled.
 const DISABLED: &str = "disabled";
-pub(super) type Objects = BTreeMap<Subject, Options>;
 
 impl Comparison<'_> {
     /// Compares the daemons that both configurations have. An aggregator is compared only if it stays in its group.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
 use itertools::Itertools;
 
-use super::objects::Objects;
+use super::Objects;
 use crate::config::model::{AggregatorGroup, Updater};
 use crate::desired::Subject;
 use crate::util::words::{NAMES_WIDTH, truncated_hostlist};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::config::model::{Cluster, Pace, Relations};
+use crate::config::model::{Cluster, FastestPlugins, Pace, Relations};
 use crate::dry_run::MoveLosses;
 use crate::report::Condition;
 use crate::report::catalog::metric_sets::SelectedBySetGroup;
@@ -16,8 +16,10 @@ pub(super) fn of_buffered_samples(cluster: &Cluster, aggregators: &BTreeSet<Name
     let relations = Relations::of(cluster);
     let groups =
         cluster.groups.values().filter(|group| group.aggregators.iter().any(|name| aggregators.contains(name)));
-    let paces =
-        groups.filter_map(|group| Pace::of(cluster, &relations, group)).filter(|pace| pace.buffered_samples > 0);
+    let fastest = FastestPlugins::of(cluster);
+    let paces = groups
+        .filter_map(|group| Pace::of(cluster, &relations, fastest, group))
+        .filter(|pace| pace.buffered_samples > 0);
     let most = paces.map(|pace| MoveLosses::from(pace).handover).max()?;
     Some(format!(
         "the move can lose up to {most} samples of each metric set with `set_array_card`, or store them twice"

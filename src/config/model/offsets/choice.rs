@@ -78,9 +78,8 @@ pub(super) fn may_be_later(
     level: Level,
 ) -> bool {
     let Some(Ticks { interval_us, .. }) = Ticks::of(Some(&updater.interval), None) else { return false };
-    let downstream = || {
-        cluster.groups.iter().filter(|(name, _)| *name == group || relations.all_upstream_groups(name).contains(group))
-    };
+    let downstream =
+        || relations.with_downstream_groups([group]).into_iter().filter_map(|name| cluster.groups.get_key_value(name));
     let mut later_updaters = downstream().filter(|(name, _)| *name != group).flat_map(|(_, each)| &each.updaters);
     let can_follow = |later: &Updater| later.offset.is_none() && later.interval.us() >= updater.interval.us();
     let gap_us = level.gap_us(interval_us);

@@ -15,7 +15,7 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
     warn_about_uncollected(cluster, relations, report);
     warn_about_duplicate_producers(cluster, relations, report);
     warn_about_localhost(cluster, report);
-    warn_about_narrow_advertisers(cluster, report);
+    warn_about_narrow_advertisers(cluster, relations, report);
     if !report.is_for_files {
         warn_about_unconfigured(cluster, relations, report);
     }
@@ -213,7 +213,7 @@ fn warn_about_duplicate_producers(cluster: &Cluster, relations: &Relations, repo
 
 /// Warns about daemons that advertise themselves to only some aggregators of a group. The other aggregators can neither
 /// share the load nor take over.
-fn warn_about_narrow_advertisers(cluster: &Cluster, report: &Report) {
+fn warn_about_narrow_advertisers(cluster: &Cluster, relations: &Relations, report: &Report) {
     for (samplers, sampler_group) in &cluster.samplers {
         let mut targets: BTreeMap<&Name, BTreeSet<(&str, u16)>> = BTreeMap::new();
         for advertiser in &sampler_group.advertisers {
@@ -221,7 +221,14 @@ fn warn_about_narrow_advertisers(cluster: &Cluster, report: &Report) {
             advertiser.daemons.iter().for_each(|name| targets.entry(name).or_default().extend(addresses.clone()));
         }
         let kinds: BTreeSet<&BTreeSet<(&str, u16)>> = targets.values().collect();
-        for (addresses, group) in kinds.iter().flat_map(|kind| cluster.groups.values().map(move |group| (kind, group)))
+        let groups_at = |addresses: &BTreeSet<(&str, u16)>| -> BTreeSet<&Name> {
+            addresses
+                .iter()
+                .filter_map(|(host, port)| relations.group_of(relations.aggregator_at(host, *port)?))
+                .collect()
+        };
+        for (addresses, group) in
+            kinds.iter().flat_map(|kind| groups_at(kind).into_iter().map(move |name| (kind, &cluster.groups[name])))
         {
             let endpoint = |name: &Name| {
                 let daemon = cluster.daemons.get(name)?;

@@ -67,11 +67,8 @@ fn slowed_set<'a>(
 ) -> Option<(&'a Updater, &'a str)> {
     let group = cluster.groups.get(name)?;
     let (own, following) = (group.updaters_with_coverage()?, next.updaters_with_coverage()?);
-    let upstream = relations.all_upstream_groups(name);
-    let mut samplers = cluster
-        .daemons
-        .iter()
-        .filter(|(daemon, _)| relations.groups_above(daemon).any(|above| above == name || upstream.contains(above)));
+    let upstream = relations.all_upstream_daemons(cluster, name);
+    let mut samplers = upstream.filter_map(|name| Some((name, cluster.daemons.get(name)?)));
     samplers.find_map(|(sampler, daemon)| {
         let producer = relations.collected_by(sampler).iter().find(|(by, _)| by == name).map(|(_, producer)| producer);
         let covers = |updater: &Updater, coverage: &Coverage| {

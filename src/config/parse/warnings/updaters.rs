@@ -4,8 +4,8 @@ use super::data::{SampledData, default_set_names, has_only_default_set_names};
 use crate::config::model::{AggregatorGroup, Cluster, MatchField, Pushing, Relations, Updater};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
+use crate::util::hostlist;
 use crate::util::regex::matches_any;
-use crate::util::{Name, hostlist};
 
 /// Returns whether there was a warning.
 pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData, report: &Report) -> bool {
@@ -74,12 +74,12 @@ pub(super) fn check_push(cluster: &Cluster, relations: &Relations, report: &Repo
 }
 
 fn check_producers(group: &AggregatorGroup, updater: &Updater, report: &Report) -> bool {
-    let names: Vec<&Name> = group.producers.keys().collect();
-    if names.is_empty() || updater.producers.iter().any(|regex| matches_any(regex, &names)) {
+    let names = || group.producers.keys();
+    if group.producers.is_empty() || updater.producers.iter().any(|regex| matches_any(regex, names())) {
         return false;
     }
     let help =
-        format!("remove `producers` to collect from all producers, or match some of `{}`", hostlist::fold(&names));
+        format!("remove `producers` to collect from all producers, or match some of `{}`", hostlist::fold(names()));
     report.warn_at(
         &ClusterPart::Producers(updater.name.clone()),
         "`producers` matches no producer of the group, so this updater will collect nothing",

@@ -1,0 +1,39 @@
+//! Writes and reads the expressions that only list names.
+
+use super::{METACHARACTERS, escape};
+
+/// Returns one anchored expression that matches exactly `names`.
+pub(crate) fn alternation<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
+    anchored(&names.into_iter().map(escape).collect::<Vec<_>>())
+}
+
+pub(in crate::util) fn anchored(expressions: &[String]) -> String {
+    match expressions {
+        [single] => format!("^{single}$"),
+        several => format!("^({})$", several.join("|")),
+    }
+}
+
+/// Returns the names that an expression from [`alternation`] matches, or no names for any other expression.
+pub(crate) fn names_in(expression: &str) -> Vec<String> {
+    let Some(inner) = expression.strip_prefix('^').and_then(|rest| rest.strip_suffix('$')) else { return Vec::new() };
+    let inner = inner.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')).unwrap_or(inner);
+    let mut names = vec![String::new()];
+    let mut characters = inner.chars();
+    while let Some(character) = characters.next() {
+        let literal = match character {
+            '|' => {
+                names.push(String::new());
+                continue;
+            }
+            '\\' => characters.next(),
+            special if METACHARACTERS.contains(special) => return Vec::new(),
+            other => Some(other),
+        };
+        if let Some(name) = names.last_mut() {
+            name.extend(literal);
+        }
+    }
+    names.retain(|name| !name.is_empty());
+    names
+}
