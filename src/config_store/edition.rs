@@ -59,8 +59,9 @@ pub struct EditionDraft<'a> {
     /// The text of the YAML file.
     pub yaml: &'a str,
     pub cluster: &'a Cluster,
-    /// Describes the change from the given configuration.
-    pub summarize: &'a (dyn Fn(&Cluster) -> String + Sync),
+    pub is_maestro_running: bool,
+    /// Describes the change from one configuration to another, given `is_maestro_running`.
+    pub summarize: fn(&Cluster, &Cluster, bool) -> String,
 }
 
 /// Returns the number of the oldest [`Edition`] to keep. `editions` must be sorted newest first.

@@ -8,7 +8,8 @@ use super::*;
 /// Saves `orion` with `by` as the author.
 async fn save_as(store: &EtcdStore, by: &str, tree: &Tree, yaml: &str, max_removed: Option<u8>) {
     let (cluster, origin) = (Cluster::default(), Origin { by: Some(by.to_owned()), ..Origin::default() });
-    let draft = EditionDraft { origin, yaml, cluster: &cluster, summarize: &|_| String::new() };
+    let draft =
+        EditionDraft { origin, yaml, cluster: &cluster, is_maestro_running: false, summarize: |_, _, _| String::new() };
     let options = SaveOptions { max_removed, draft: Some(&draft), ..SaveOptions::default() };
     store.save_with_options("orion", tree, options, |_| {}, std::future::pending()).await.unwrap();
 }

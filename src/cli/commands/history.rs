@@ -158,9 +158,8 @@ pub(crate) async fn rollback(selection: &Selection, arguments: &RollbackArgument
     }
     outln!("{prefix}: rolling back to configuration {}, loaded {}", edition.number, describe_origin(&edition.origin));
     let origin = Origin { file: edition.origin.file.clone(), back_to: Some(edition.number), ..origin() };
-    let is_running = target.has_instances().await;
-    let summarize = &|before: &Cluster| summarize(before, &cluster, is_running);
-    let draft = EditionDraft { origin, yaml: &yaml, cluster: &cluster, summarize };
+    let is_maestro_running = target.has_instances().await;
+    let draft = EditionDraft { origin, yaml: &yaml, cluster: &cluster, is_maestro_running, summarize };
     // The limit also replaces that of the running maestro, which would otherwise hold back the rollback.
     let limit = max_removed.unwrap_or(100);
     let objection = |before: &Cluster| removal_objection(before, &cluster, limit, LARGE_ROLLBACK_ADVICE);

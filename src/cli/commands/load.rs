@@ -57,9 +57,8 @@ pub async fn load(selection: &Selection, arguments: &LoadArguments) -> anyhow::R
     let reason = arguments.reason.clone().filter(|reason| !reason.is_empty());
     let origin = Origin { file: Some(path.display().to_string()), reason, ..origin() };
     let target = target::for_loading(selection, &cluster).await?;
-    let is_running = target.has_instances().await;
-    let summarize = &|before: &Cluster| summarize(before, &cluster, is_running);
-    let draft = EditionDraft { origin, yaml: &yaml, cluster: &cluster, summarize };
+    let is_maestro_running = target.has_instances().await;
+    let draft = EditionDraft { origin, yaml: &yaml, cluster: &cluster, is_maestro_running, summarize };
     let terms = SaveOptions { objection: Some(&objection), max_removed, draft: Some(&draft) };
     let wait = arguments.wait.begin(&target, &cluster).await;
     save(&target.store, &target.prefix, &tree, terms, wait).await

@@ -184,7 +184,8 @@ pub(super) async fn prepare(
         created.push((Edition { yaml_bytes: yaml.len(), ..foreign }, yaml));
     }
     let number = created.first().map_or(next_number(&earlier), |(foreign, _)| foreign.number + 1);
-    created.push((Edition { number, ..edition_from_draft(draft, before, change) }, draft.yaml.to_owned()));
+    let summary = summary_of(writer, draft, before).await?;
+    created.push((Edition { number, ..edition_from_draft(draft, summary, change) }, draft.yaml.to_owned()));
     write_yaml(writer, &created).await?;
 
     let created: Vec<Edition> = created.into_iter().map(|(edition, _)| edition).collect();
@@ -216,12 +217,24 @@ async fn write_yaml(writer: &mut Writer<'_>, editions: &[(Edition, String)]) -> 
     Ok(())
 }
 
+/// Describes the change that a load makes. For a large cluster on a busy host, that can outlast the lease of the lock,
+/// which is therefore renewed meanwhile.
+async fn summary_of(
+    writer: &Writer<'_>,
+    draft: &EditionDraft<'_>,
+    before: Option<&Cluster>,
+) -> Result<String, StoreError> {
+    let Some(before) = before.cloned() else { return Ok("replaced an unreadable configuration".to_owned()) };
+    let (after, EditionDraft { is_maestro_running, summarize, .. }) = (draft.cluster.clone(), draft.clone());
+    tokio::select! {
+        error = writer.lock.keep_alive(writer.session) => Err(error),
+        // A panic ends the process.
+        summary = spawn_blocking(move || summarize(&before, &after, is_maestro_running)) => Ok(summary.unwrap_or_default()),
+    }
+}
+
 /// Builds the [`Edition`] that a load creates, without its number.
-fn edition_from_draft(draft: &EditionDraft<'_>, before: Option<&Cluster>, change: &Difference<'_>) -> Edition {
-    let summary = match before {
-        Some(before) => (draft.summarize)(before),
-        None => "replaced an unreadable configuration".to_owned(),
-    };
+fn edition_from_draft(draft: &EditionDraft<'_>, summary: String, change: &Difference<'_>) -> Edition {
     Edition {
         origin: draft.origin.clone(),
         summary,
