@@ -116,6 +116,7 @@ fn time_ago(text: &str, now: SystemTime) -> Result<Duration, TimeError> {
         Some(PointInTime::Dated(then) | PointInTime::TimeOfDay(then)) => {
             now.duration_since(then).map_err(|_| TimeError::InTheFuture)
         }
+        None if text.trim() == "now" => Ok(Duration::ZERO),
         None => parse_duration(text.trim().trim_end_matches(" ago")).map_err(|error| match error {
             TimeError::AmbiguousUnit => error,
             _ => TimeError::NotATime,

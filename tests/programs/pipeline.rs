@@ -80,6 +80,8 @@ async fn wait_accepts_a_good_change_beside_a_node_that_is_off() {
 
     site.ctrl_ok("pause sampler-2 --cluster etcd.yaml");
     maestro.until("sampler-2 is paused", |status| !status.paused.is_empty()).await;
+    site.write("cluster.yaml", &[SLOWER, ("container: all, schema: loadavg", "container: more, schema: loadavg")]);
+    site.ctrl_ok(LOAD);
     site.write("cluster.yaml", &[]);
     let load = site.ctrl(&format!("{LOAD} --timeout 25s"));
     assert!(load.code == Some(1) && load.stderr.contains("pause of sampler-2"), "{load:?}");
@@ -100,4 +102,27 @@ async fn wait_fails_for_a_missing_plugin_and_accepts_the_rollback() {
         "{load:?}"
     );
     site.ctrl_ok("rollback --wait --cluster etcd.yaml");
+}
+
+#[tokio::test]
+async fn wait_fails_if_unmanaged_samplers_are_no_longer_reached() {
+    // Without names of their own, the producers are renamed with their port.
+    let unnamed = [
+        (
+            "      - names: &sampler-endpoints \"sampler-[1-8]-ep\"\n        ports: 10001\n        xprt: sock\n        maestro_comm: true",
+            "      - { ports: 10001, maestro_comm: false }",
+        ),
+        ("endpoints: *sampler-endpoints", "daemons: *samplers"),
+    ];
+    let site = Site::start().await;
+    let _etcd = site.start_etcd().await;
+    site.load();
+    let mut maestro = site.maestro(&WITH_ETCD);
+    maestro.until_healthy().await;
+    site.write("cluster.yaml", &unnamed);
+    site.ctrl_ok(&format!("{LOAD} --max-removed 100"));
+
+    site.write("cluster.yaml", &[unnamed[0], unnamed[1], ("ports: 10001", "ports: 10009")]);
+    let load = site.ctrl(&format!("{LOAD} --max-removed 100"));
+    assert!(load.code == Some(1) && load.stderr.contains("[PRODUCERS_NOT_COLLECTED]"), "{load:?}");
 }

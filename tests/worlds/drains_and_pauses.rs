@@ -2,7 +2,6 @@
 
 use maestro::config::model::Exemption;
 use maestro::ldmsd::{Attribute, Command, Verb};
-use maestro::report::catalog::collection::CollectionObstacle;
 use maestro::report::catalog::daemons::ClusterPaused;
 use maestro::report::catalog::events::daemons::ExternalChangeReverted;
 use maestro::report::status::{Maestro, Status, Verdict};
@@ -136,9 +135,8 @@ fn global_pause_prevents_failover_and_is_shown_in_the_status() {
     assert_eq!(status.verdict(0), Verdict::Critical);
     let conditions = &status.assessment.conditions;
     assert!(conditions.iter().any(|condition| condition.code == ClusterPaused::CODE), "{conditions:#?}");
-    let uncollected = status.groups.iter().flat_map(|group| &group.uncollected);
-    let obstacles: Vec<&str> = uncollected.map(|entry| entry.cause_key.as_str()).collect();
-    assert!(obstacles.contains(&CollectionObstacle::FailoverPaused.name()), "{conditions:#?}");
+    let is_explained = |advice: &str| advice.contains("failover is disabled while all daemons are paused");
+    assert!(conditions.iter().any(|condition| is_explained(&condition.advice)), "{conditions:#?}");
     world.restart(&name("l1-agg-2"));
     world.stop_maestro();
     world.start_maestro();

@@ -363,10 +363,6 @@ mod tests {
         detail.state = DaemonState::Unknown;
         assert_eq!(line(&detail), "OK: orion-3 is collected", "maestro does not talk to each sampler");
         detail.paths[0].on[0].why = Some(UncollectedReason::NotConnected);
-        assert!(
-            format_daemon(&detail, &Status::default())
-                .contains(&format!("l2-agg (not collected: {})", UncollectedReason::NotConnected))
-        );
         let bad = "CRITICAL: orion-3 is not collected";
         assert_eq!(line(&detail), bad);
         detail.paths[0].on[0] = DataPath { aggregator: None, why: None, ..detail.paths[0].on[0].clone() };

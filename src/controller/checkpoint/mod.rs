@@ -63,6 +63,8 @@ pub(super) struct RemovedDaemons {
     pub(super) names: BTreeSet<Name>,
     /// How events refer to each daemon: the name, or the address if another daemon now has that name.
     pub(super) labels: BTreeSet<Name>,
+    /// The last records of the daemons that have only changed their address.
+    pub(super) moved: Vec<(Name, DaemonRecord)>,
 }
 
 impl Checkpoint {
@@ -246,7 +248,9 @@ impl Checkpoint {
             }
             if is_own(&name) && !is_renamed {
                 removed.labels.insert(if cluster.daemons.contains_key(&name) {
-                    record.address.into()
+                    let address = record.address.as_str().into();
+                    removed.moved.push((name.clone(), record));
+                    address
                 } else {
                     name.clone()
                 });

@@ -18,8 +18,10 @@ pub(super) struct FormerPorts {
 struct FormerProcess {
     mark: Option<ProcessMark>,
     command_count: Option<u64>,
-    /// Whether it was running, and on the same host, when the address changed.
-    was_here: bool,
+    pid: Option<u32>,
+    is_same_host: bool,
+    /// Whether it was running when the address changed.
+    was_up: bool,
 }
 
 impl FormerPorts {
@@ -40,17 +42,22 @@ impl FormerPorts {
         let process = FormerProcess {
             mark: record.process,
             command_count: record.cfg_cntr,
-            was_here: was_up && previous_host == host,
+            pid: record.pid,
+            is_same_host: previous_host == host,
+            was_up,
         };
         Some(Box::new(FormerPorts { listeners, unconfirmed: Some(process) }))
     }
 
     /// Returns whether the listeners belong to the process that has responded.
-    pub(super) fn confirm(&mut self, mark: Option<ProcessMark>, command_count: Option<u64>) -> bool {
+    pub(super) fn confirm(&mut self, mark: Option<ProcessMark>, pid: Option<u32>, command_count: Option<u64>) -> bool {
         self.unconfirmed.take().is_none_or(|former| match former.mark {
             Some(ProcessMark::Worker(..)) => former.mark == mark,
-            // LDMS 4.4 shows nothing that identifies a process.
-            _ => former.was_here && former.command_count <= command_count,
+            _ => {
+                // LDMS 4.4 shows no process ID.
+                let is_same = former.pid.zip(pid).map_or(former.was_up, |(former, now)| former == now);
+                is_same && former.is_same_host && former.command_count <= command_count
+            }
         })
     }
 

@@ -132,6 +132,7 @@ impl Reconciler {
         self.gate.log.update(&self.target.daemon, &release.waiting);
         outcome.requeue_by(release.next_deadline());
         let span = release.shortest_span();
+        let is_retrying = release.waits_for(&Reason::Retry);
         let to_query = release.producers_to_query();
         let is_changing =
             !release.changes.iter().all(Change::only_deletes_boost) || release.waits_for(&Reason::Disconnection);
@@ -151,6 +152,8 @@ impl Reconciler {
             if span != Some(Span::Long) && !is_paused {
                 self.mark_in_sync(outcome);
             }
+            // A change that awaits a retry has been sent, and its failure is reported.
+            self.view.is_outdated &= is_paused || (span == Some(Span::Long) && !is_retrying);
             if config.is_settled {
                 let mut findings = self.findings(site, &config, withheld, incompatible_aggregators);
                 findings.extend(self.changed_decompositions(decompositions));
@@ -241,7 +244,6 @@ impl Reconciler {
 
     fn mark_in_sync(&mut self, outcome: &mut ReconcileOutcome) {
         self.gate.conflicts.on_in_sync();
-        self.view.is_outdated = false;
         if !self.view.in_sync {
             self.view.in_sync = true;
             outcome.needs_replan = true;

@@ -89,7 +89,7 @@ pub(crate) fn memory_warning(
         return Some(warning(full, None));
     }
     let available: Vec<_> = usages.iter().filter(|usage| !is_drained(usage.aggregator)).collect();
-    usages.iter().rev().find_map(|failing| {
+    usages.iter().rev().filter(|usage| usage.memory.used_kb > 0.0).find_map(|failing| {
         let producers = failing.producer_count();
         let kb_each = failing.memory.used_kb / producers as f64;
         let others = available.iter().filter(|other| other.aggregator != failing.aggregator);

@@ -42,7 +42,7 @@ pub(in crate::controller) struct DaemonView {
     pub(in crate::controller) responsiveness: Responsiveness,
     /// The daemon matched its desired state when they were last compared.
     pub(in crate::controller) in_sync: bool,
-    /// The daemon has not been in sync since its configuration, its assignment or its connection last changed. Only for
+    /// The daemon has not been sent all changes since its configuration, its assignment or its connection last changed. Only for
     /// the status.
     pub(in crate::controller) is_outdated: bool,
     /// The daemon runs LDMS 4.4.

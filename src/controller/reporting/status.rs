@@ -22,7 +22,7 @@ pub(in crate::controller) fn status(
 ) -> Status {
     let refusals: Vec<Refusal> = state.daemons.names().flat_map(|name| state.refusals_of(name)).collect();
     let lagging = state.daemons.iter().filter(|(_, daemon)| daemon.is_up() && daemon.view().is_outdated);
-    let pending = lagging.map(|(name, _)| name).filter(|name| state.refusals_of(name).into_iter().next().is_none());
+    let pending = lagging.map(|(name, _)| name).filter(|name| state.refusals_of(name).next().is_none());
     Status {
         at_ms: now.wall.as_millis(),
         drained: drained_samplers(state),

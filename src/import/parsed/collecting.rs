@@ -55,6 +55,8 @@ impl DaemonParser<'_> {
             Verb::PrdcrSubscribe => self.read_subscription(command),
             Verb::PrdcrListenAdd => self.read_listener(command),
             Verb::AdvertiserAdd => self.read_advertiser(command),
+            Verb::UpdtrPrdcrAdd | Verb::UpdtrMatchAdd if self.finds_running(Verb::UpdtrAdd, command) => {}
+            Verb::StrgpPrdcrAdd | Verb::StrgpMetricAdd if self.finds_running(Verb::StrgpAdd, command) => {}
             Verb::UpdtrAdd => self.read_updater(command),
             Verb::UpdtrPrdcrAdd | Verb::UpdtrMatchAdd => self.read_updater_selection(command),
             Verb::StrgpAdd => self.read_policy(command),
@@ -69,6 +71,19 @@ impl DaemonParser<'_> {
             _ => return false,
         }
         true
+    }
+
+    /// Returns whether a script sends a command to an object that already runs. If so, reports the omission.
+    fn finds_running(&mut self, adds: Verb, command: &TrackedCommand<'_>) -> bool {
+        let is_running = self.is_sent && command.owned("name").is_some_and(|name| self.started.contains(&(adds, name)));
+        if is_running {
+            command.take_unread();
+            self.omit(format!(
+                "ldmsd rejects `{}` after the start. Move it before the start, or remove it",
+                command.verb
+            ));
+        }
+        is_running
     }
 
     /// Applies all `prdcr_start_regex` since the last producer at once, because a file can have one for each producer.
@@ -121,6 +136,7 @@ impl DaemonParser<'_> {
         if subscription.sources().next().is_none() {
             return self.omit("this subscription names no stream or message tag");
         }
+        self.subscription_sources.push((self.location.clone(), self.parsed.producers.len()));
         // `message_channel` is another name for the message tag attribute, so the value was read twice.
         self.parsed.subscriptions.push(Subscription { message_channel: None, ..subscription });
     }

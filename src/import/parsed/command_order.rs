@@ -1,9 +1,10 @@
-//! ldmsd applies `updtr_prdcr_add` only to the producers that exist at that line, while `producers` in the YAML applies
-//! to all. This module makes the two agree.
+//! ldmsd applies `updtr_prdcr_add` and `prdcr_subscribe` only to the producers that exist at that line, while the YAML
+//! applies an expression to all. This module makes the two agree, or reports the difference.
 
 use itertools::Itertools;
 
-use super::DaemonParser;
+use super::{DaemonParser, ParsedProducer};
+use crate::config::model::ProducerKind;
 use crate::import::matching::matcher;
 use crate::import::selections::settings_of;
 use crate::util::alternation::alternation;
@@ -16,19 +17,16 @@ impl DaemonParser<'_> {
     /// together, because they become one.
     pub(super) fn limit_selections_to_earlier_producers(&mut self) {
         let DaemonParser { parsed, remarks, updaters: sources, .. } = self;
-        let names: Vec<&str> = parsed.producers.iter().map(|each| each.producer.name.as_str()).collect();
         let alike = (0..sources.len()).into_group_map_by(|index| settings_of(&parsed.updaters[*index]));
         for indexes in alike.into_values() {
             let of_updater = |index: &usize| {
                 sources[*index].reaches.iter().copied().zip(parsed.updaters[*index].producers.iter().cloned())
             };
             let expressions: Vec<Expression> = indexes.iter().flat_map(of_updater).sorted().collect();
-            let mut selected = vec![false; names.len()];
-            select(&expressions, 0, &names, &mut selected);
-            let texts = texts(&expressions);
-            let is_match = matcher(&texts);
-            let gained = names.iter().zip(&selected).find(|(name, is_selected)| !**is_selected && is_match(name));
-            let Some((gained, _)) = gained else { continue };
+            let (selected, Some(gained)) = judge(&expressions, &parsed.producers, |kind| kind != ProducerKind::Bridge)
+            else {
+                continue;
+            };
             if !parsed.listeners.is_empty() {
                 let text = format!(
                     "updater `{}` would gain producer `{gained}`, which is added after its `updtr_prdcr_add`. Correct \
@@ -38,8 +36,7 @@ impl DaemonParser<'_> {
                 remarks.omit(&sources[indexes[0]].location, text);
                 continue;
             }
-            let kept = names.iter().zip(&selected).filter(|(_, is_selected)| **is_selected);
-            let mut kept: Vec<String> = kept.map(|(name, _)| alternation([*name])).collect();
+            let mut kept: Vec<String> = selected.into_iter().map(|name| alternation([name])).collect();
             for index in indexes {
                 parsed.updaters[index].producers.clone_from(&kept);
                 // The others need only one name, so that they do not count as updaters without producers.
@@ -47,6 +44,39 @@ impl DaemonParser<'_> {
             }
         }
     }
+
+    /// Reports the subscriptions that would gain a later producer.
+    pub(super) fn remark_on_early_subscriptions(&mut self) {
+        let DaemonParser { parsed, remarks, subscription_sources, .. } = self;
+        let all = parsed.subscriptions.iter().zip(&*subscription_sources);
+        for alike in all.into_group_map_by(|(each, _)| (&each.stream, &each.message_tag)).into_values() {
+            let expressions =
+                alike.iter().map(|(each, (_, reach))| (*reach, each.regex.clone())).sorted().collect_vec();
+            if let (_, Some(gained)) = judge(&expressions, &parsed.producers, |_| true) {
+                let text = format!(
+                    "this subscription would gain producer `{gained}`, which is added after it. Correct its `regex`"
+                );
+                remarks.omit(&alike[0].1.0, text);
+            }
+        }
+    }
+}
+
+/// Returns the producers that the sorted `expressions` select in ldmsd, and the first other one that they match. Only
+/// the producers of a kind that `counts` can be that other one.
+fn judge<'p>(
+    expressions: &[Expression],
+    producers: &'p [ParsedProducer],
+    counts: fn(ProducerKind) -> bool,
+) -> (Vec<&'p str>, Option<&'p str>) {
+    let names: Vec<&str> = producers.iter().map(|each| each.producer.name.as_str()).collect();
+    let mut selected = vec![false; names.len()];
+    select(expressions, 0, &names, &mut selected);
+    let texts = texts(expressions);
+    let is_match = matcher(&texts);
+    let (kept, others): (Vec<usize>, Vec<usize>) = (0..names.len()).partition(|index| selected[*index]);
+    let gained = others.into_iter().find(|index| counts(producers[*index].producer.kind) && is_match(names[*index]));
+    (kept.into_iter().map(|index| names[index]).collect(), gained.map(|index| names[index]))
 }
 
 fn texts(expressions: &[Expression]) -> Vec<String> {

@@ -13,6 +13,7 @@ impl DaemonParser<'_> {
         self.remark_on_missing_offsets();
         self.remark_on_idle_stores();
         self.limit_selections_to_earlier_producers();
+        self.remark_on_early_subscriptions();
         self.remark_on_idle_updaters();
         self.remark_on_undefined_variables();
         self.remark_on_localhost_listeners();

@@ -87,6 +87,7 @@ impl ParsedDaemon {
             unmatched_producers: Vec::new(),
             localhost_listeners: Vec::new(),
             updaters: Vec::new(),
+            subscription_sources: Vec::new(),
             updater_positions: HashMap::new(),
             used_variables: BTreeSet::new(),
         };
@@ -206,6 +207,8 @@ struct DaemonParser<'r> {
     localhost_listeners: Vec<(Location, String)>,
     /// In the order of the updaters.
     updaters: Vec<UpdaterSource>,
+    /// For each subscription, its location and the number of producers that were added before it.
+    subscription_sources: Vec<(Location, usize)>,
     /// The position of the first updater of each name.
     updater_positions: HashMap<String, usize>,
     used_variables: BTreeSet<String>,

@@ -7,6 +7,8 @@ use super::journal::Journal;
 use super::record::{Entry, Extent, Lack, lines_about};
 use crate::config::model::{Cluster, Relations, Routes};
 use crate::report::ClusterEvent;
+use crate::report::catalog::daemons::AggregatorDown;
+use crate::report::catalog::events::failover::FailoverComplete;
 use crate::util::{Name, NameSet};
 
 impl Journal {
@@ -18,6 +20,12 @@ impl Journal {
         let Some(gap) = &event.gap else { return };
         let routes = Routes::of(cluster, relations);
         let group = event.group.as_ref().or_else(|| relations.group_of(event.daemons.first()?));
+        let towards_stores = relations.groups_towards_stores(cluster);
+        if !towards_stores.is_empty() && group.is_some_and(|group| !towards_stores.contains(group)) {
+            return;
+        }
+        // The loss of a failover is reported by its end.
+        let code = if event.code == FailoverComplete::CODE { &AggregatorDown::CODE } else { &event.code };
         let has_lost_all = |sampler: &Name, lost_sets: usize| {
             let sets = relations.plugins_of(cluster, sampler).filter(|plugin| plugin.makes_sets()).count();
             // Only the end of a condition is about some sets of a daemon, and not about its producer.
@@ -34,7 +42,7 @@ impl Journal {
             alike.entry(key).or_default().insert(sampler.clone());
         }
         for ((from_ms, until_ms, extent), nodes) in alike {
-            let lack = Lack { extent, code: event.code.clone() };
+            let lack = Lack { extent, code: code.clone() };
             self.add(at_ms, lines_about(&nodes, |nodes| Entry::Gap { from_ms, until_ms, lack: lack.clone(), nodes }));
         }
     }

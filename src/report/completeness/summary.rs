@@ -1,7 +1,8 @@
 //! Adds up the record of gaps for some nodes and a period.
 
+use std::cell::LazyCell;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 
 use itertools::Itertools;
@@ -73,8 +74,11 @@ impl Completeness {
         let relations = Relations::of(cluster);
         let samplers = cluster.daemons.keys().filter(|name| relations.group_of(name).is_none());
         let record = Record::read(pages, period, samplers);
-        let selections = if hostlists.is_empty() {
-            entries_of_samplers(cluster, &relations)
+        let selections: Vec<(String, NameSet)> = if hostlists.is_empty() {
+            let removed: NameSet =
+                record.listed.keys().filter(|name| !cluster.daemons.contains_key(*name)).cloned().collect();
+            let removed = (!removed.is_empty()).then(|| (removed.folded(), removed));
+            entries_of_samplers(cluster, &relations).into_iter().chain(removed).collect()
         } else {
             hostlists.iter().map(|list| Ok((list.clone(), record.select(cluster, list)?))).try_collect()?
         };
@@ -135,6 +139,8 @@ struct Record {
     uncounted: usize,
     /// When each node of any list was listed.
     listed: HashMap<Name, RangeSet<u64>>,
+    /// The hostlists of all lists, also of those outside the period.
+    lists: BTreeSet<String>,
     /// Each cause with its times, in the order of precedence.
     gaps: Vec<(Lack, RangeSet<u64>)>,
     /// The indexes of each node's `gaps`, ascending.
@@ -192,16 +198,23 @@ impl Record {
             expand(&nodes).into_iter().for_each(|node| record.gaps_of.entry(node).or_default().push(record.gaps.len()));
             record.gaps.push((lack, times));
         }
-        Record { period, ..record }
+        Record { period, lists: lists.into_values().flatten().collect(), ..record }
     }
 
     /// Returns the samplers that a hostlist names, including those that have left the configuration during the period.
     fn select(&self, cluster: &Cluster, hostlist: &str) -> Result<NameSet, UnknownNames> {
+        // The search by host visits the whole cluster, which is too slow for a hostlist for each rack.
+        let list = Hostlist::parse(hostlist).ok().filter(|list| list.count() <= self.listed.len());
+        let names: Option<Vec<Name>> = list.map(|list| list.expand_as());
+        if let Some(names) = names.filter(|names| names.iter().all(|name| self.listed.contains_key(name))) {
+            return Ok(names.into_iter().collect());
+        }
         let mut retired = Vec::new();
+        let ever_listed = LazyCell::new(|| BTreeSet::from_iter(self.lists.iter().flat_map(|nodes| expand(nodes))));
         let daemons = find_daemons_or(cluster, &[hostlist], |name| {
             let known = self.listed.get_key_value(&Name::from(name)).map(|(name, _)| name.clone());
             retired.extend(known.clone());
-            known.is_some()
+            known.is_some() || ever_listed.contains(&Name::from(name))
         })?;
         let current =
             daemons.into_iter().map(|daemon| daemon.name.clone()).filter(|name| self.listed.contains_key(name));

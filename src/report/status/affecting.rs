@@ -6,6 +6,7 @@ use crate::desired::Subject;
 use crate::report::catalog::collection::{CollectionUnknown, ProducersNotCollected};
 use crate::report::catalog::daemon_settings::{CommandRejected, ConfigWithheld};
 use crate::report::catalog::daemons::AggregatorDown;
+use crate::report::catalog::metric_sets::SetsNotPulled;
 use crate::report::catalog::storage::StoragePolicyCrashes;
 use crate::report::way::{Problem, Way};
 use crate::report::{Condition, Severity};
@@ -16,9 +17,10 @@ impl Condition {
         self.lists(daemon) || self.aggregator.as_ref() == Some(daemon)
     }
 
-    /// Like [`Condition::concerns`], but not for a group that receives nothing of the daemon.
+    /// Like [`Condition::concerns`], but not for a group that receives nothing of the daemon, unless that is the problem.
     pub(super) fn affects(&self, daemon: &Name, passage: &Passage<'_>) -> bool {
-        self.concerns(daemon) && self.group.as_ref().is_none_or(|group| passage.has(group))
+        self.concerns(daemon)
+            && (self.code == SetsNotPulled::CODE || self.group.as_ref().is_none_or(|group| passage.has(group)))
     }
 
     fn lists(&self, daemon: &Name) -> bool {

@@ -3,14 +3,14 @@
 //! Unlike `nodes`, this goes by the data alone. A sampler that is drained, or that only maestro cannot reach, lacks
 //! nothing while it is collected.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use itertools::Itertools;
 
 use super::affecting::{may_store, on_the_way};
 use super::conditions::is_lost;
 use super::nodes::{producers_of, whole_producer};
-use super::{Status, Uncollected, UncollectedReason};
+use super::{DaemonState, Status, Uncollected, UncollectedReason};
 use crate::config::model::{Cluster, Passage, Relations, Routes};
 use crate::report::catalog::collection::{CollectionUnknown, ProducersNotCollected};
 use crate::report::catalog::daemons::{AggregatorDown, SamplerDown, SamplerDrained};
@@ -37,7 +37,15 @@ enum Hop<'a> {
 
 /// Returns the samplers that lack data, or of which that is unknown. `cluster` must be the cluster in effect.
 pub fn lacks(cluster: &Cluster, relations: &Relations, status: &Status) -> BTreeMap<Name, Lack> {
-    let paths = Paths { cluster, relations, status, hops: hops(status) };
+    let down = status.aggregators().filter(|each| each.is_down()).map(|each| &each.name).collect();
+    let paths = Paths {
+        down,
+        cluster,
+        relations,
+        status,
+        hops: hops(status),
+        towards_stores: relations.groups_towards_stores(cluster),
+    };
     let routes = Routes::of(cluster, relations);
     // The assessment omits drained samplers.
     let conditions = status.assessment.conditions.iter().chain(&status.findings);
@@ -61,6 +69,7 @@ pub fn lacks(cluster: &Cluster, relations: &Relations, status: &Status) -> BTree
             }
         }
         let of_own = own.get(node).into_iter().flatten().filter(|condition| condition.affects(node, &passage));
+        let of_own = of_own.filter(|condition| paths.is_obstacle(condition, node));
         let of_own = of_own.map(|condition| paths.lack_by(condition, node, &passage));
         if ends.is_empty() {
             return Some(Lack { extent: Extent::NoData, code: ProducersNotCollected::CODE });
@@ -103,14 +112,30 @@ struct Paths<'a> {
     status: &'a Status,
     /// By group and whole producer.
     hops: HashMap<(&'a Name, Name), Vec<Hop<'a>>>,
+    towards_stores: BTreeSet<&'a Name>,
+    /// The aggregators that are down.
+    down: BTreeSet<&'a Name>,
 }
 
 impl<'a> Paths<'a> {
+    /// Returns whether a group is on a branch without a store, while the data of the daemon has one.
+    fn is_side_branch(&self, daemon: &Name, group: &Name) -> bool {
+        let mut own = self.relations.groups_above(daemon).chain(self.relations.group_of(daemon));
+        !self.towards_stores.contains(group) && own.any(|group| self.towards_stores.contains(group))
+    }
+
+    /// Returns whether a condition stops data of a node on its way to a store, and is not about a connection.
+    fn is_obstacle(&self, condition: &Condition, node: &Name) -> bool {
+        let is_aside = condition.group.as_ref().is_some_and(|group| self.is_side_branch(node, group));
+        condition.stops_data() && !OF_PRODUCERS.contains(&condition.code) && !is_aside
+    }
+
     /// Returns, for each connection to a daemon, the aggregator that collects over it, or why none does.
     fn hops_from(&self, daemon: &Name, passage: &Passage<'_>) -> Vec<Result<&'a Name, Lack>> {
         let level = self.relations.group_of(daemon).map_or(0, |group| self.relations.level_of(group));
         let producers = producers_of(self.relations, daemon).into_iter();
         let producers = producers.filter(|(group, _)| passage.has(group) && self.relations.level_of(group) > level);
+        let producers = producers.filter(|(group, _)| !self.is_side_branch(daemon, group));
         let unknown = || Lack { extent: Extent::Unknown, code: CollectionUnknown::CODE };
         let mut all = Vec::new();
         for (group, producer) in producers.map(|(group, producer)| (group, whole_producer(producer))).dedup() {
@@ -118,12 +143,24 @@ impl<'a> Paths<'a> {
             let hops = self.hops.get(&(group, producer));
             all.extend(hops.is_none().then(|| Err(unknown())));
             all.extend(hops.into_iter().flatten().map(|hop| match *hop {
+                // An aggregator that does not respond keeps its producers if no other can take them.
+                Hop::CollectedBy(aggregator) if self.down.contains(aggregator) => Err(unknown()),
                 Hop::CollectedBy(aggregator) => Ok(aggregator),
                 Hop::Uncollected(entry) if !is_lost(entry, self.status.at_ms) => Err(unknown()),
+                Hop::Uncollected(entry) if entry.why == UncollectedReason::NoAggregator && self.may_collect(group) => {
+                    Err(unknown())
+                }
                 Hop::Uncollected(entry) => Err(Lack { extent: Extent::NoData, code: self.cause(daemon, entry) }),
             }));
         }
         all
+    }
+
+    /// Returns whether an aggregator of a group may still work, although maestro cannot reach it.
+    fn may_collect(&self, group: &Name) -> bool {
+        let mut members =
+            self.status.groups.iter().filter(|each| each.name == *group).flat_map(|each| &each.aggregators);
+        members.any(|each| matches!(&each.state, DaemonState::Down { reason } if reason.may_be_running))
     }
 
     fn cause(&self, daemon: &Name, entry: &Uncollected) -> Code {
@@ -139,7 +176,7 @@ impl<'a> Paths<'a> {
     /// Returns what is missing of a node's data once `aggregator` has it.
     fn beyond(&self, node: &Name, passage: &Passage<'_>, aggregator: &'a Name) -> Option<Lack> {
         let obstacles = on_the_way(self.cluster, self.relations, self.status, (node, passage), aggregator);
-        let obstacles = obstacles.into_iter().filter(|one| one.stops_data() && !OF_PRODUCERS.contains(&one.code));
+        let obstacles = obstacles.into_iter().filter(|condition| self.is_obstacle(condition, node));
         let obstacles = obstacles.map(|condition| self.lack_by(condition, node, passage));
         self.arrival(node, passage, aggregator).into_iter().chain(obstacles).min_by_key(|lack| lack.extent)
     }

@@ -59,6 +59,7 @@ fn interval_of_a_start_counts_only_if_a_script_sends_it() {
         )
     };
     assert!(is_incomplete("start.sh", &script("1s")));
+    assert!(is_incomplete("start.sh", &script("10s\nupdtr_match_add name=all regex=a")), "the updater is running");
     assert!(!is_incomplete("start.sh", &script("10000000")));
     assert!(!is_incomplete("agg.conf", &commands("1s")));
 }
@@ -69,4 +70,18 @@ fn later_producer_beside_advertisers_is_an_omission() {
     let listener = "prdcr_listen_add name=l\nprdcr_listen_start name=l\n";
     assert!(is_incomplete("agg.conf", &format!("{listener}{AGGREGATOR}{later}")));
     assert!(!is_incomplete("agg.conf", &format!("{listener}{later}{AGGREGATOR}")));
+}
+
+#[test]
+fn subscription_before_a_producer_is_an_omission() {
+    let subscription = "prdcr_subscribe regex=.* stream=io\n";
+    assert!(is_incomplete("agg.conf", &format!("{subscription}{AGGREGATOR}")));
+    assert!(!is_incomplete("agg.conf", &format!("{AGGREGATOR}{subscription}")));
+}
+
+#[test]
+fn later_bridge_leaves_the_expression_alone() {
+    let bridge = "bridge_add name=top host=top port=411 xprt=sock reconnect=20s\n";
+    let (yaml, _) = imported(&[("agg.conf", &format!("{AGGREGATOR}{bridge}"))]);
+    assert!(!yaml.contains("^node-1$"), "{yaml}");
 }

@@ -127,7 +127,7 @@ async fn check_commands(types: &mut Types) {
     let (host, port) = endpoint.rsplit_once(':').unwrap();
     fs::write(directory.join("etcd.yaml"), format!("members: [{{ host: {host}, port: {port} }}]")).unwrap();
     fs::copy(root().join("config/small.yaml"), directory.join("small.yaml")).unwrap();
-    maestro_ctrl(&["--cluster", "etcd.yaml", "--ldms_config", "small.yaml"], directory).await;
+    maestro_ctrl(&["load", "small.yaml", "--cluster", "etcd.yaml", "--reason", "test"], directory).await;
     // The JSON of `diff` and `rollback --diff` has a section of its own.
     let mut listed = BTreeSet::from(["diff", "rollback"].map(str::to_owned));
     for row in rows(PAGE, "JSON output of maestro_ctrl") {

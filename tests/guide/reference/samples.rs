@@ -14,8 +14,8 @@ use maestro::report::completeness::{Cause, WorstNode};
 use maestro::report::status::{
     AgeBucket, Aggregator, Arrivals, Assessment, CodeSummary, Configuration, DaemonCondition, DaemonDetail,
     DaemonState, DataPath, DerivedContainer, Down, Drained, Exempted, Gaps, Group, Hold, Maestro, MemoryUse, Newest,
-    Node, NodeRun, Refusal, RunningVersion, Samplers, Status, StatusText, Subscribed, SubscriptionKind, Uncollected,
-    UncollectedReason,
+    Node, NodeRun, Refusal, Rollout, RunningVersion, Samplers, Status, StatusText, Subscribed, SubscriptionKind,
+    Uncollected, UncollectedReason,
 };
 use maestro::report::{Condition, Gap, LoggedEvent, Moving, Severity};
 use maestro::util::NameSet;
@@ -192,6 +192,7 @@ pub(crate) fn status() -> Status {
     Status {
         versions: vec![RunningVersion { version: "4.5.3".to_owned(), daemons: names() }],
         awaiting_restart: names(),
+        rollout: Rollout { revision: Some(1), pending: names() },
         cluster: "small".to_owned(),
         at_ms: 1,
         maestros: vec![maestro],

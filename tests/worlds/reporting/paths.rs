@@ -4,6 +4,7 @@ use maestro::config::model::Relations;
 use maestro::report::Severity;
 use maestro::report::catalog::daemon_settings::RemovalNeedsRestart;
 use maestro::report::catalog::events::failover::FailoverComplete;
+use maestro::report::catalog::metric_sets::SetsNotPulled;
 use maestro::report::completeness::Extent;
 use maestro::report::status::{DaemonDetail, daemon_details, lacks, nodes};
 use maestro::simulation::daemon::LdmsVersion;
@@ -125,4 +126,48 @@ fn old_control_port_awaits_a_restart_unless_the_daemon_has_had_one() {
     world.restart(&name("node-2"));
     world.start_maestro();
     assert_eq!(waiting(&mut world), "node-1");
+}
+
+/// Like [`yaml`], but `team` stores nothing, and `top` has an updater with `selection`.
+fn with_viewer(selection: &str) -> String {
+    let text = yaml(&format!("1s{selection}"), "", ONE_PORT);
+    text.split("\n  own:").next().unwrap().to_owned()
+}
+
+fn extents(world: &mut World) -> Vec<Extent> {
+    let (status, cluster) = (world.joined_status(), world.controller_here().unwrap().cluster());
+    lacks(cluster, &Relations::of(cluster), &status).into_values().map(|lack| lack.extent).collect()
+}
+
+#[test]
+fn branch_without_a_store_neither_loses_nor_saves_data() {
+    for (killed, expected) in [("team", vec![]), ("top", vec![Extent::NoData; 3])] {
+        let mut world = started(&with_viewer(""));
+        world.kill(&name(killed));
+        world.run_for(30 * SECOND_US);
+        assert_eq!(extents(&mut world), expected, "{killed}");
+    }
+}
+
+#[test]
+fn node_that_the_only_store_does_not_pull_has_no_data() {
+    let mut world =
+        World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&with_viewer(", sets: [ '^node-[12]/' ]")));
+    world.skip_convergence_check();
+    world.history.expected_findings.push(SetsNotPulled::CODE);
+    world.start_maestro();
+    world.run_for(90 * SECOND_US);
+    assert_eq!(extents(&mut world), [Extent::NoData]);
+}
+
+#[test]
+fn control_port_that_moves_while_maestro_is_stopped_awaits_a_restart() {
+    let second = "{ names: 'node-[1-3]-new', ports: 412";
+    let mut world = started(&yaml("1s", "", &format!("{ONE_PORT}, {second} }}")));
+    world.history.expected_findings.push(RemovalNeedsRestart::CODE);
+    world.stop_maestro();
+    world.configure(read(&yaml("1s", "", &format!("{second}, maestro_comm: true }}"))));
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    assert_eq!(world.joined_status().awaiting_restart.folded(), "node-[1-3]");
 }

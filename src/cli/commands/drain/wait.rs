@@ -83,7 +83,7 @@ impl fmt::Display for Awaited {
 pub(in crate::cli::commands) const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long `--wait` continues without a leader. That covers a restart of maestro and an election.
-const PATIENCE: Duration = Duration::from_secs(60);
+pub(in crate::cli::commands) const PATIENCE: Duration = Duration::from_secs(60);
 /// maestro moves the producers of an aggregator that is cut off within this time.
 const BYPASS_TIME: Duration = Duration::from_secs(40);
 /// A store that has not begun to work in this time needs an operator.

@@ -2,6 +2,7 @@
 
 mod progress;
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -10,16 +11,17 @@ use clap::Args;
 use itertools::Itertools;
 use tokio::time::{Instant, sleep};
 
-use super::drain::wait::{POLL_INTERVAL, leader_status};
+use super::drain::wait::{PATIENCE, POLL_INTERVAL, leader_status};
 use crate::cli::output::errln;
 use crate::cli::target::EtcdTarget;
 use crate::cli::time::parse_time_left;
 use crate::config::model::Cluster;
+use crate::dry_run::impact::predict_changes;
 use crate::report::catalog::severity::GRACE_PERIOD;
 use crate::report::status::Status;
 use crate::report::{Condition, ConditionId};
 use crate::util::{Interval, NameSet, printable};
-use progress::{Progress, Snapshot};
+use progress::{LoadedChange, Progress, Snapshot};
 
 /// A problem that lasts this long is not just a step of the change. It exceeds the usual `reconnect` of 20 s.
 const PROBLEM_TIME: Duration = Duration::from_secs(30);
@@ -43,6 +45,8 @@ pub(super) struct Wait<'a> {
     target: &'a EtcdTarget,
     cluster: &'a Cluster,
     timeout: Duration,
+    /// The configuration that is replaced.
+    previous: Cluster,
     /// `None` if no maestro is running.
     before: Option<Snapshot>,
 }
@@ -53,12 +57,48 @@ impl WaitOptions {
         if !self.wait {
             return None;
         }
-        let before = match target.maestro.query::<Status>("/status").await {
-            Ok(status) => Some(Snapshot::of(&status, cluster)),
-            Err(_) => target.has_instances().await.then(Snapshot::default),
-        };
-        Some(Wait { target, cluster, timeout: self.timeout, before })
+        let previous = target.read().await.unwrap_or_default();
+        let before = complete_status(target).await.map(|status| Snapshot::of(&status, &previous));
+        Some(Wait { target, cluster, timeout: self.timeout, previous, before })
     }
+}
+
+/// Returns the status, or `None` if no maestro is running. While instances start or take over, the status lacks old
+/// problems, which would later seem new. It is then read again, for a limited time.
+async fn complete_status(target: &EtcdTarget) -> Option<Status> {
+    let is_complete = |status: &Status| {
+        let are_all_heard = status.maestros.iter().all(|instance| instance.silent.is_none());
+        status.configuration.daemons == 0
+            || (are_all_heard && status.samplers.unknown.is_empty() && status.is_settled())
+    };
+    let limit = Instant::now() + PATIENCE;
+    let mut trusted_from = None;
+    loop {
+        let status = target.maestro.query::<Status>("/status").await.ok();
+        if status.is_none() && !target.has_instances().await {
+            return None;
+        }
+        let now = Instant::now();
+        if !status.as_ref().is_some_and(is_complete) {
+            if trusted_from.replace(now + GRACE_PERIOD).is_none() {
+                errln!("waiting for a complete status before the change, for at most {} s", PATIENCE.as_secs());
+            }
+        } else if trusted_from <= Some(now) {
+            return status;
+        }
+        if now >= limit {
+            return Some(status.unwrap_or_default());
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Returns the daemons to which maestro has anything to send for a change.
+fn concerned_daemons(previous: Cluster, cluster: &Cluster) -> NameSet {
+    let changes = predict_changes(previous, cluster.clone(), Some(&BTreeMap::new()));
+    let groups = changes.iter().flat_map(|change| &change.groups).filter_map(|name| cluster.groups.get(name));
+    let daemons = changes.iter().flat_map(|change| &change.daemons);
+    daemons.chain(groups.flat_map(|group| &group.aggregators)).cloned().collect()
 }
 
 impl Wait<'_> {
@@ -67,20 +107,24 @@ impl Wait<'_> {
     /// # Errors
     /// No maestro is running, a new problem lasts, or the time is over.
     pub(super) async fn finish(self, revision: i64) -> anyhow::Result<()> {
-        let Wait { target: EtcdTarget { prefix, maestro, .. }, cluster, timeout, before } = self;
+        let Wait { target: EtcdTarget { prefix, maestro, .. }, cluster, timeout, previous, before } = self;
         let Some(before) = before else {
             bail!(
                 "no maestro is running for `{prefix}`. The configuration is stored, and takes effect when one starts"
             );
         };
+        let concerned = LazyCell::new(|| concerned_daemons(previous, cluster));
+        let change = LoadedChange { cluster, revision, before, concerns: &|daemon| concerned.contains(daemon) };
+        let mut answered_at = Instant::now();
         let (started, watch_time) = (Instant::now(), watch_time(cluster));
         let mut problems = ProblemAges::default();
-        let (mut configured_at, mut previous) = (None, String::new());
+        let (mut configured_at, mut shown) = (None, String::new());
         loop {
             sleep(POLL_INTERVAL).await;
             let awaited = match leader_status(maestro).await {
                 Ok(status) => {
-                    let progress = Progress::of(&status, cluster, revision, &before);
+                    answered_at = Instant::now();
+                    let progress = Progress::of(&status, &change);
                     if problems.update(&progress.problems, Instant::now()) >= PROBLEM_TIME {
                         return Err(failure("the change has brought a new problem", &lines(&progress.problems)));
                     }
@@ -99,16 +143,17 @@ impl Wait<'_> {
                         }
                     }
                 }
+                Err(reason) if answered_at.elapsed() > PATIENCE => return Err(failure("maestro is gone", &reason)),
                 Err(reason) => format!("waiting for maestro: {reason}"),
             };
-            let awaited = printable(&awaited).into_owned();
+            let awaited = awaited.lines().map(printable).join("\n");
             if started.elapsed() >= timeout {
                 return Err(failure(&format!("gave up after {}", humantime::format_duration(timeout)), &awaited));
             }
-            if awaited != previous {
+            if awaited != shown {
                 errln!("{awaited}");
             }
-            previous = awaited;
+            shown = awaited;
         }
     }
 }

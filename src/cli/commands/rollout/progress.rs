@@ -36,21 +36,32 @@ impl Snapshot {
         }
         let mut unreachable = NameSet::default();
         for group in &status.groups {
-            for Uncollected { why, producers, .. } in &group.uncollected {
+            for Uncollected { why, cause, producers, .. } in &group.uncollected {
                 let daemons = producers.iter().map(|producer| daemon(group, producer));
                 snapshot.missing.extend(daemons.clone());
-                unreachable.extend(daemons.filter(|_| why.is_out_of_reach() && group.level == 1));
+                unreachable.extend(daemons.filter(|_| why.is_out_of_reach() && cause.is_empty() && group.level == 1));
             }
             let assigned = group.aggregators.iter().flat_map(|aggregator| &aggregator.producers);
             let daemons = assigned.map(|producer| daemon(group, producer));
             snapshot.reached.extend(daemons.filter(|name| !snapshot.missing.contains(name)));
         }
         // Only an aggregator can tell that a sampler is off which maestro does not manage.
-        snapshot.off = unreachable.into_iter().filter(|name| !cluster.is_managed(name)).collect();
+        snapshot.off = unreachable.iter().filter(|name| !cluster.is_managed(name)).cloned().collect();
         let down = status.samplers.down.iter().filter(|down| !down.reason.has_other_auth);
         snapshot.off.extend(down.flat_map(|down| &down.daemons).cloned());
         snapshot
     }
+}
+
+/// A configuration that has replaced another.
+pub(super) struct LoadedChange<'a> {
+    pub(super) cluster: &'a Cluster,
+    /// The etcd revision at which `cluster` was stored.
+    pub(super) revision: i64,
+    /// The state under the previous configuration.
+    pub(super) before: Snapshot,
+    /// Returns whether the change has anything for a daemon.
+    pub(super) concerns: &'a dyn Fn(&Name) -> bool,
 }
 
 /// The state of a loaded configuration.
@@ -65,13 +76,12 @@ pub(super) struct Progress<'s> {
 }
 
 impl<'s> Progress<'s> {
-    /// `revision` is the etcd revision at which `cluster` was stored.
-    pub(super) fn of(status: &'s Status, cluster: &Cluster, revision: i64, before: &Snapshot) -> Progress<'s> {
-        let now = Snapshot::of(status, cluster);
+    pub(super) fn of(status: &'s Status, change: &LoadedChange<'_>) -> Progress<'s> {
+        let (before, now) = (&change.before, Snapshot::of(status, change.cluster));
         let needs_attention = |condition: &&Condition| condition.is_warning() || condition.needs_restart;
         let conditions = status.assessment.conditions.iter().filter(needs_attention);
         let (problems, tolerated) = conditions.partition(|condition| is_new_problem(condition, before, &now));
-        Progress { awaited: awaited(status, revision, before, &now), problems, tolerated }
+        Progress { awaited: awaited(status, change, &now), problems, tolerated }
     }
 }
 
@@ -93,17 +103,24 @@ fn is_new_problem(condition: &Condition, before: &Snapshot, now: &Snapshot) -> b
     if daemons.is_empty() { earlier.is_none() } else { !daemons.iter().all(is_excused) }
 }
 
-fn awaited(status: &Status, revision: i64, before: &Snapshot, now: &Snapshot) -> Option<String> {
-    if status.rollout.revision < Some(revision) {
-        let problem = status.configuration.problem.as_ref().map(|problem| format!(": {problem}"));
-        return Some(format!("waiting for maestro to take the configuration{}", problem.unwrap_or_default()));
+fn awaited(status: &Status, change: &LoadedChange<'_>, now: &Snapshot) -> Option<String> {
+    let LoadedChange { revision, before, concerns, .. } = change;
+    if status.rollout.revision < Some(*revision) {
+        let cause = match &status.configuration.problem {
+            Some(problem) => format!(": {problem}"),
+            None if status.rollout.revision.is_none() => ". If an instance runs 0.10.0, it cannot tell".to_owned(),
+            None => String::new(),
+        };
+        return Some(format!("waiting for maestro to take the configuration{cause}"));
     }
-    let pending = &status.rollout.pending;
-    let paused: NameSet = pending.iter().filter(|name| status.pause_of(name).is_some()).cloned().collect();
+    let (paused, pending): (Vec<&Name>, Vec<&Name>) =
+        status.rollout.pending.iter().partition(|name| status.pause_of(name).is_some());
+    let paused: NameSet = paused.into_iter().filter(|name| concerns(name)).cloned().collect();
     if !paused.is_empty() {
         return Some(format!("waiting for the pause of {} to end. Run `maestro_ctrl resume`", paused.excerpt()));
     }
     if !pending.is_empty() {
+        let pending: NameSet = pending.into_iter().cloned().collect();
         return Some(format!("waiting for maestro to configure {}", pending.excerpt()));
     }
     let is_expected = |name: &&Name| !now.off.contains(*name) && !before.missing.contains(*name);

@@ -51,17 +51,17 @@ events! {
         labels: NameSet,
     } => {
         let count = daemons.len();
-        let what = if labels.is_disjoint(daemons) {
-            format!("{} {} moved away from {}", list(daemons), plural(count, "has", "have"), list(labels))
+        let (what, advice) = if labels.is_disjoint(daemons) {
+            let what = format!("{} {} moved away from {}", list(daemons), plural(count, "has", "have"), list(labels));
+            (what, "If another ldmsd still runs at an old address, it stays unchanged until you stop it.")
         } else {
-            format!("{} {} removed from the configuration", list(labels), plural(count, "was", "were"))
-        };
-        ClusterEvent::info(what)
-            .advice(plural(
+            let advice = plural(
                 count,
                 "maestro no longer manages that ldmsd, which keeps running unchanged until you stop it.",
                 "maestro no longer manages those ldmsds, which keep running unchanged until you stop them.",
-            ))
-            .of(daemons)
+            );
+            (format!("{} {} removed from the configuration", list(labels), plural(count, "was", "were")), advice)
+        };
+        ClusterEvent::info(what).advice(advice).of(daemons)
     }
 }
