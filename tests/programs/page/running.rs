@@ -34,7 +34,7 @@ async fn page_shows_killed_aggregator_until_failback_and_finds_samplers() {
 #[tokio::test]
 #[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
 async fn cards_and_events_have_the_details_of_the_command_line() {
-    let (site, maestro) = Site::with_maestro().await;
+    let (site, mut maestro) = Site::with_maestro().await;
     site.sim_command("kill", &["sampler-3", "sampler-4", "agg-3"]);
     let mut page = Browser::open(&format!("http://{}/#sampler-4", maestro.address), WALL.0, 300).await;
     page.until("#matters [data-code=SAMPLER_DOWN]", "The address of sampler-3 is").await;
@@ -51,15 +51,17 @@ async fn cards_and_events_have_the_details_of_the_command_line() {
     page.until("#events", "agg-3 \u{2192} agg-").await;
     assert!(!page.text("main").await.contains('`'));
 
-    let ctrl = |arguments: &[&str]| site.maestro_ctrl(&[&["--address", &maestro.address], arguments].concat());
+    let address = maestro.address.clone();
+    let ctrl = |arguments: &[&str]| site.maestro_ctrl(&[&["--address", &address], arguments].concat());
     ctrl(&["drain", "--force", "agg-3"]);
     page.until("#levels [data-key=agg-3]", "drained, down").await;
     page.value("location.hash = ''").await;
-    for number in [1, 2, 5, 6, 7, 8] {
-        for command in ["pause", "resume"] {
-            ctrl(&[command, &format!("sampler-{number}")]);
-        }
+    // Similar events are merged, so more than twelve need several kinds.
+    for (command, paused, drained) in [("pause", 1, 0), ("resume", 0, 0), ("drain", 0, 1), ("undrain", 0, 0)] {
+        ctrl(&[command, "sampler-1"]);
+        maestro.until(command, |status| (status.paused.len(), status.drained.len()) == (paused, drained)).await;
     }
+    ctrl(&["undrain", "agg-3"]);
     page.click("#all-events").await;
     page.until_visible("#events tbody tr:nth-child(13)").await;
 }
