@@ -25,7 +25,7 @@ static TERM: LazyLock<Regex> = LazyLock::new(|| expression(r"\P{L}*\p{L}+|\P{L}+
 
 static TWO_NUMBERS: LazyLock<Regex> = LazyLock::new(|| expression(r"^[0-9]+:[0-9]+$"));
 
-/// What jiff does not read: an hour with one digit, and a space before the zone.
+/// The forms that jiff does not parse: an hour with one digit, and a space before the zone.
 static SHORT_HOUR: LazyLock<Regex> = LazyLock::new(|| expression(r"[ T]([0-9]):"));
 static ZONE: LazyLock<Regex> = LazyLock::new(|| expression(r"\s*(?:(?:Z|UTC|GMT)$|([+-]))"));
 

@@ -126,6 +126,6 @@ pub(super) async fn save(
     let Some(wait) = wait else { return Ok(()) };
     tokio::select! {
         outcome = wait.finish(report.revision) => outcome,
-        () = stop() => bail!("interrupted. The configuration is stored, and maestro goes on applying it"),
+        () = stop() => bail!("interrupted. The configuration is stored, and maestro continues to apply it"),
     }
 }

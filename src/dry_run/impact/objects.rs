@@ -189,7 +189,7 @@ struct Edit<'a> {
     skips: &'a [Skip<'a>],
     /// Whether `skips` covers all metric sets.
     knows_intervals: bool,
-    /// What to call the object instead of its name.
+    /// A description of the object, shown instead of its name.
     label: Option<&'a str>,
 }
 

@@ -60,7 +60,7 @@ impl ObservedProducer {
         self.kind.starts_with("advertised")
     }
 
-    /// Returns whether the producer is advertised, and never connects by itself.
+    /// Returns whether the producer is advertised and passive, so that only its daemon connects.
     pub(crate) fn awaits_advertisements(&self) -> bool {
         self.is_advertised() && self.kind != "advertised, active"
     }

@@ -42,7 +42,7 @@ pub enum Entry {
     Uncounted { at_ms: u64 },
 }
 
-/// What is missing of a node's data, and the code of the cause.
+/// The extent of a node's missing data, and the code of the cause.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Lack {
     pub extent: Extent,

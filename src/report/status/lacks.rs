@@ -28,7 +28,7 @@ const OF_PRODUCERS: [Code; 5] = [
     SamplerDrained::CODE,
 ];
 
-/// What a group says about a producer, or about one of its shares.
+/// The collection state of a producer, or of one of its shares, in one group.
 #[derive(Clone, Copy)]
 enum Hop<'a> {
     CollectedBy(&'a Name),

@@ -1,4 +1,4 @@
-//! What the status says about a daemon that is down.
+//! The reason why a daemon is down, as the status publishes it.
 
 use std::fmt;
 

@@ -9,7 +9,7 @@ use crate::report::status::{Group, Status, Uncollected};
 use crate::report::{Condition, ConditionId, Severity};
 use crate::util::{Name, NameSet};
 
-/// What a status says about the daemons, by their names.
+/// The conditions and the reachability of the daemons in one status, by daemon name.
 #[derive(Debug, Default)]
 pub(super) struct Snapshot {
     /// The daemons that each condition affects.
@@ -67,7 +67,7 @@ pub(super) struct LoadedChange<'a> {
 /// The state of a loaded configuration.
 #[derive(Debug, Default)]
 pub(super) struct Progress<'s> {
-    /// What has yet to happen.
+    /// The progress message for the step that is still awaited, if any.
     pub(super) awaited: Option<String>,
     /// The problems that the change has brought.
     pub(super) problems: Vec<&'s Condition>,
