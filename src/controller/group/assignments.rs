@@ -35,7 +35,7 @@ pub(super) fn build(
     outcome: &mut PlanOutcome,
 ) -> Assignments {
     let mut assignments = common_assignments(state, advertised_producers(previous, context), context);
-    add_owned(&mut assignments, state, context, placed_at, outcome);
+    add_owned(&mut assignments, state, roster, context, placed_at, outcome);
     add_handovers(&mut assignments, state, context);
     if standbys::are_enabled(context) {
         add_standbys(&mut assignments, state);
@@ -88,6 +88,7 @@ pub(super) fn always_names_producers(context: PlanContext<'_>) -> bool {
 fn add_owned(
     assignments: &mut Assignments,
     state: &GroupState,
+    roster: &Roster,
     context: PlanContext<'_>,
     placed_at: MonoTime,
     outcome: &mut PlanOutcome,
@@ -108,6 +109,9 @@ fn add_owned(
             assignment.kept.insert(producer.clone());
         } else {
             assignment.started.insert(producer.clone());
+            if roster.known_hosts.contains(producer) && context.views.running(owner, producer).is_none() {
+                assignment.known_hosts.insert(producer.clone());
+            }
         }
     }
 }
