@@ -23,7 +23,7 @@ use crate::desired::{Assignment, IndexedCluster, Subject};
 use crate::ldmsd::Expectation;
 use crate::ldmsd::decomposition::Decompositions;
 use crate::report::status::Refusal;
-use crate::util::{Name, Now};
+use crate::util::{MonoTime, Name, Now};
 
 /// The configuration in effect, the state of the daemons, and the plans of the groups.
 #[derive(Debug, Default)]
@@ -42,6 +42,8 @@ pub(super) struct ClusterState {
     pub(super) decompositions: Decompositions,
     /// The observations of daemons may be seconds older than their times say.
     pub(super) is_overloaded: bool,
+    /// When the last overload ended.
+    pub(super) caught_up_at: Option<MonoTime>,
 }
 
 /// The connection from an aggregator to one of its producers.

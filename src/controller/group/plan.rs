@@ -45,6 +45,8 @@ pub(in crate::controller) struct PlanContext<'a> {
     pub(in crate::controller) handovers_blocked_until: Option<MonoTime>,
     /// Whether the views may be seconds older than their times say.
     pub(in crate::controller) is_overloaded: bool,
+    /// When the last overload ended.
+    pub(in crate::controller) caught_up_at: Option<MonoTime>,
     pub(in crate::controller) now: Now,
 }
 

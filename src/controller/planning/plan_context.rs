@@ -47,6 +47,7 @@ pub(in crate::controller) fn for_group<'a>(
         is_weighed: is_balanced_by_sets(state, name),
         handovers_blocked_until: handovers_blocked_until(state, name, now.mono),
         is_overloaded: state.is_overloaded,
+        caught_up_at: state.caught_up_at,
         now,
     })
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use maestro::controller::Event;
 use maestro::ha::Role;
 use maestro::ldmsd::observation::ProducerState;
 use maestro::ldmsd::{Attribute, Command, Verb};
@@ -9,7 +10,7 @@ use maestro::report::catalog::events::daemons::SamplesNotFetched;
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use maestro::util::Name;
 
-use super::blocked_paths::{SITE, UNPLUGGED, warnings};
+use super::blocked_paths::{CUT, SITE, UNPLUGGED, warnings};
 use crate::harness::clusters::read;
 use crate::harness::faults::{Fault, FaultKind};
 use crate::harness::scenarios::{name, sent};
@@ -161,6 +162,16 @@ fn advertisers_that_are_down_leave_no_timer_that_can_delay_a_tick() {
 }
 
 #[test]
+fn advertisers_that_move_while_they_are_down_leave_no_such_timer_either() {
+    let (mut world, nodes) = (started_advertising(1), names("node", MACHINE.nodes));
+    nodes[..RACK].iter().for_each(|node| world.kill(node));
+    world.run_for(10 * SECOND_US);
+    world.drain(&name("agg-1"));
+    world.run_for(20 * SECOND_US);
+    assert_eq!(producer_timers_us(&mut world), [MACHINE.interval_us / 2; RACK]);
+}
+
+#[test]
 fn advertised_producer_whose_host_name_is_unknown_keeps_the_long_timer() {
     let (mut world, node) = (started_advertising(1), name("node-1"));
     let producer = world.producer_of("node-1");
@@ -179,6 +190,8 @@ fn advertised_producer_whose_host_name_is_unknown_keeps_the_long_timer() {
     };
     assert!(timers_us(&mut world).into_iter().min().unwrap() > 600 * SECOND_US);
     world.kill(&node);
+    assert!(timers_us(&mut world).into_iter().min().unwrap() > 600 * SECOND_US);
+    world.drain(&name("agg-1"));
     assert!(timers_us(&mut world).into_iter().min().unwrap() > 600 * SECOND_US);
     names("agg", MACHINE.aggregators).iter().for_each(|agg| world.set_conditions(agg, Conditions::default()));
     world.restart(&node);
@@ -217,4 +230,39 @@ fn nodes_that_failed_one_by_one_and_boot_together_share_their_temporary_updaters
     assert!(added.iter().filter(|(daemon, _)| daemon == "agg-1").count() < RACK, "{added:?}");
     assert_eq!(world.samples_missing(world.now_us() - 20 * SECOND_US), [""; 0]);
     world.assert_converges();
+}
+
+fn overload(world: &mut World, seconds: u64) {
+    world.deliver_event(Event::Overloaded(true));
+    world.run_for(seconds * SECOND_US);
+    world.deliver_event(Event::Overloaded(false));
+}
+
+/// An overloaded maestro restarts the advertisers to their previous owner late. The cut stands for that delay.
+#[test]
+fn boot_of_advertisers_that_overloads_maestro_gets_no_aggregator_blamed() {
+    run_seeds(&[4, 5, 22], |overload_s| {
+        let (mut world, rack) = (started_advertising(1), names("node", RACK));
+        let ends = [&[name("agg-1")], &rack[..]].concat();
+        world.inject(OFF, &rack);
+        world.run_for(270 * SECOND_US);
+        world.revert(OFF, &rack);
+        world.inject(CUT, &ends);
+        overload(&mut world, overload_s);
+        let mut failures = watch(&mut world, 10);
+        world.revert(CUT, &ends);
+        failures.extend(watch(&mut world, 120));
+        failures.extend(world.samples_missing(world.now_us() - 60 * SECOND_US));
+        failures
+    });
+}
+
+#[test]
+fn aggregator_that_is_cut_off_during_an_overload_loses_its_rack_afterwards() {
+    let mut world = started(1, Samplers::Managed);
+    world.inject(UNPLUGGED, &[name("agg-1")]);
+    overload(&mut world, 30);
+    world.run_for(90 * SECOND_US);
+    assert_eq!(world.samples_missing(world.now_us() - 50 * SECOND_US), [""; 0]);
+    assert!(matches!(&warnings(&mut world)[..], [only] if only.starts_with("agg-1 ")));
 }

@@ -1,6 +1,6 @@
 //! When maestro tries an aggregator again that it has suspected.
 
-use maestro::ldmsd::Verb;
+use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::report::catalog::events::balancing::HandoverFailed;
 use maestro::report::catalog::events::failover::BlockedProducersMoved;
 use maestro::report::status::Verdict;
@@ -113,4 +113,35 @@ fn undrain_ends_the_wait_after_a_failed_handover() {
         assert_eq!(world.sets_on(&member).len(), sets, "after undrain {undrained}");
     }
     world.assert_converges();
+}
+
+/// Returns a world in which the handovers from `agg-1` are ready, but have waited beyond their timeout.
+fn with_delayed_handovers() -> World {
+    let (mut world, member) = (settled(Variant::Peers), name("agg-1"));
+    world.skip_convergence_check();
+    world.drain(&member);
+    world.run_for(SECOND_US / 10);
+    world.pause_daemons(Some(&member));
+    world.run_for(100 * SECOND_US);
+    assert_eq!((world.sets_on(&member).len(), world.sets_on(&name("agg-2")).len()), (2, 3));
+    for top in ["top-1", "top-2"].map(name) {
+        world.inject(CUT, &[name("agg-2"), top.clone()]);
+        world.meddle(&top, &Command::new(Verb::PrdcrStopRegex).with(Attribute::Regex, "agg-2"));
+    }
+    world
+}
+
+#[test]
+fn reconnection_downstream_fails_no_handover_that_was_ready() {
+    let mut world = with_delayed_handovers();
+    world.run_for(6 * SECOND_US);
+    assert_eq!((warnings(&mut world), world.history.count::<HandoverFailed>()), (Vec::new(), 0));
+    assert_eq!(world.sets_on(&name("agg-2")).len(), 3);
+}
+
+#[test]
+fn lasting_cut_downstream_fails_such_a_handover() {
+    let mut world = with_delayed_handovers();
+    world.run_for(25 * SECOND_US);
+    assert!(matches!(&warnings(&mut world)[..], [only] if only.starts_with("agg-2 top-")));
 }

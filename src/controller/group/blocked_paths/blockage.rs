@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tracing::debug;
 
+use super::moves::earliest_failure;
 use super::paths::{self, MAX_RETRY_PAUSE, Passage, Path};
 use super::scouting::Scouting;
 use crate::config::model::{AggregatorGroup, Producer};
@@ -144,7 +145,9 @@ impl Blockage {
         let was_unreachable = context.group.producers.get(&self.producer).is_some_and(Producer::is_advertised)
             && !context.drains.is_drained(&self.owner);
         let has_failed = (was_unreachable || !self.failed.is_empty())
-            && self.blocked_since().is_some_and(|since| context.now.mono >= since + PROMPT_CONNECTION);
+            && self
+                .blocked_since()
+                .is_some_and(|since| context.now.mono >= earliest_failure(context).max(since + PROMPT_CONNECTION));
         self.pass_to(owner, has_failed, context.now.mono);
     }
 

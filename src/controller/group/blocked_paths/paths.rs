@@ -153,6 +153,15 @@ pub(in crate::controller::group) fn has_lost_collectors(context: PlanContext<'_>
     views.peek().is_some() && views.all(fails_to_connect)
 }
 
+/// Returns whether a collector is making its connection to a member, and has not yet had the time for that.
+pub(in crate::controller::group) fn is_being_reconnected(context: PlanContext<'_>, member: &Name) -> bool {
+    collectors(context.site, member).any(|(name, producer)| {
+        let view = context.views.up(name).and_then(|collector| collector.producers.get(producer));
+        view.filter(|view| view.is_started || context.views.is_starting(name, producer))
+            .is_some_and(|view| !view.is_connected && !fails_to_connect(view))
+    })
+}
+
 /// Returns whether an aggregator reaches none of its producers, and is not merely starting.
 pub(in crate::controller::group) fn has_lost_all(context: PlanContext<'_>, aggregator: &Name) -> bool {
     let mut producers = context.views.up(aggregator).into_iter().flat_map(|view| view.producers.values());

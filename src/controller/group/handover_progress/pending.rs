@@ -11,6 +11,7 @@ use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, TICK_MARGIN, 
 use crate::controller::facts::view::{CollectionState, DaemonView, ProducerView};
 use crate::controller::facts::workload::tick_work;
 use crate::controller::group::balancer::load_of;
+use crate::controller::group::blocked_paths::paths;
 use crate::controller::group::handover::begins_with_boost;
 use crate::controller::group::holds::Wait;
 use crate::controller::group::lookup_races::{Link, MAX_OBSERVATION_DELAY, contested_links, links_from};
@@ -151,8 +152,14 @@ impl PendingHandover<'_> {
         if self.context.group.stores.is_empty() && is_downstream_group_silent(self.context) && have_sets() {
             return Step::Extend;
         }
+        // A handover can outlast its deadline while it is ready. A reconnection downstream then says nothing against it.
+        let is_reconnecting = || {
+            let successors = self.state.successors(self.context.group, &self.key.producer);
+            successors.iter().any(|(_, owner)| paths::is_being_reconnected(self.context, owner))
+        };
         // A split is never undone, so the handover of a split producer is never abandoned.
-        if now >= self.deadline() && !is_split(self.context.group, &self.key.producer) {
+        let is_final = || !is_split(self.context.group, &self.key.producer) && !(is_reconnecting() && have_sets());
+        if now >= self.deadline() && is_final() {
             Step::Abandon
         } else {
             Step::wait(
