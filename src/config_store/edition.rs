@@ -61,7 +61,7 @@ pub struct EditionDraft<'a> {
     pub cluster: &'a Cluster,
     pub is_maestro_running: bool,
     /// Describes the change from one configuration to another, given `is_maestro_running`.
-    pub summarize: fn(&Cluster, &Cluster, bool) -> String,
+    pub summarize: fn(Cluster, Cluster, bool) -> String,
 }
 
 /// Returns the number of the oldest [`Edition`] to keep. `editions` must be sorted newest first.

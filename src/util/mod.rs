@@ -15,6 +15,7 @@ pub mod interval;
 pub(crate) mod multimap;
 pub mod name;
 pub(crate) mod name_set;
+pub(crate) mod parallel;
 mod parse_error;
 pub mod permission;
 pub(crate) mod printable;

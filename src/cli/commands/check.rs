@@ -1,5 +1,6 @@
 //! `check`: checks the YAML of a cluster.
 
+use std::cell::LazyCell;
 use std::sync::Arc;
 
 use anyhow::bail;
@@ -49,7 +50,7 @@ pub fn check(selection: &Selection, arguments: &CheckArguments) -> anyhow::Resul
 /// Returns a warning for each reason for which a daemon's configuration file cannot be generated.
 fn startup_warnings(cluster: &Cluster) -> Vec<ExtraWarning> {
     let files = StartupFiles::of(&Arc::new(cluster.clone()));
-    let relations = Relations::of(cluster);
+    let relations = LazyCell::new(|| Relations::of(cluster));
     let warning = |(error, daemons): (StartupError, Vec<&Name>)| {
         let first = cluster.daemons.get(*daemons.first()?)?;
         let part = match (&error, relations.sampler_groups_of(&first.name).first()) {

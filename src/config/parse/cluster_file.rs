@@ -5,6 +5,7 @@ use crate::config::model::Cluster;
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
 use crate::config::yaml::tree;
+use crate::util::parallel;
 
 /// Why a file is read.
 #[derive(Debug, Clone, Copy)]
@@ -60,10 +61,10 @@ pub(super) fn parse(text: &str, mut report: Report, purpose: Purpose) -> (Option
     if let (Purpose::Check(check), Some(cluster)) = (purpose, &cluster)
         && !report.has_errors()
     {
-        for ExtraWarning { part, message, help } in check(cluster) {
+        let (warnings, ()) = parallel::join(|| check(cluster), || super::notes::check(cluster, &report));
+        for ExtraWarning { part, message, help } in warnings {
             report.warn_at(&part, message, help);
         }
-        super::notes::check(cluster, &report);
     }
     if let (Purpose::Run | Purpose::Check(_), Some(cluster), false) = (purpose, &cluster, report.has_errors()) {
         super::warnings::pairing::check(cluster, &report);

@@ -163,7 +163,7 @@ fn yaml_part_key(keys: &ClusterKeys, edition: u32, part: usize) -> String {
 pub(super) async fn prepare(
     writer: &mut Writer<'_>,
     draft: &EditionDraft<'_>,
-    before: Option<&Cluster>,
+    before: Option<Cluster>,
     change: &Difference<'_>,
 ) -> Result<(Vec<TxnOp>, Option<Edition>), StoreError> {
     let keys = writer.keys;
@@ -180,7 +180,7 @@ pub(super) async fn prepare(
     if !change.is_empty()
         && let Some(foreign) = foreign
     {
-        let yaml = before.map(parse::write).unwrap_or_default();
+        let yaml = before.as_ref().map(parse::write).unwrap_or_default();
         created.push((Edition { yaml_bytes: yaml.len(), ..foreign }, yaml));
     }
     let number = created.first().map_or(next_number(&earlier), |(foreign, _)| foreign.number + 1);
@@ -222,14 +222,14 @@ async fn write_yaml(writer: &mut Writer<'_>, editions: &[(Edition, String)]) -> 
 async fn summary_of(
     writer: &Writer<'_>,
     draft: &EditionDraft<'_>,
-    before: Option<&Cluster>,
+    before: Option<Cluster>,
 ) -> Result<String, StoreError> {
-    let Some(before) = before.cloned() else { return Ok("replaced an unreadable configuration".to_owned()) };
+    let Some(before) = before else { return Ok("replaced an unreadable configuration".to_owned()) };
     let (after, EditionDraft { is_maestro_running, summarize, .. }) = (draft.cluster.clone(), draft.clone());
     tokio::select! {
         error = writer.lock.keep_alive(writer.session) => Err(error),
         // A panic ends the process.
-        summary = spawn_blocking(move || summarize(&before, &after, is_maestro_running)) => Ok(summary.unwrap_or_default()),
+        summary = spawn_blocking(move || summarize(before, after, is_maestro_running)) => Ok(summary.unwrap_or_default()),
     }
 }
 

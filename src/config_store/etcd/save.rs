@@ -125,14 +125,20 @@ async fn write_difference(
     mut on_progress: impl FnMut(Progress) + Send,
 ) -> Result<StagedSave, StoreError> {
     let current = read_current(session, keys, Some(&mut *lock), |keys| on_progress(Progress::Reading { keys })).await?;
-    let visible_revision = visible_revision(session, keys, &current).await?;
-    // An earlier save may have been aborted.
-    let previous = match visible_revision {
-        Some(_) => Cow::Borrowed(&current.tree),
-        None => Cow::Owned(load_visible(session, keys).await?),
-    };
     let is_cluster_needed = options.objection.is_some() || options.draft.is_some();
-    let before = if is_cluster_needed { layout::read(&previous).ok() } else { None };
+    let cluster_of = |tree: &Tree| if is_cluster_needed { layout::read(tree).ok() } else { None };
+    // etcd counts the keys while the cluster is built from them.
+    let (visible_revision, before) =
+        tokio::join!(visible_revision(session, keys, &current), async { cluster_of(&current.tree) });
+    let visible_revision = visible_revision?;
+    // An earlier save may have been aborted.
+    let (previous, before) = if visible_revision.is_some() {
+        (Cow::Borrowed(&current.tree), before)
+    } else {
+        let visible = load_visible(session, keys).await?;
+        let before = cluster_of(&visible);
+        (Cow::Owned(visible), before)
+    };
     if let Some(reason) = options.objection.zip(before.as_ref()).and_then(|(objection, before)| objection(before)) {
         return Err(StoreError::Objected { prefix: keys.prefix(), reason });
     }
@@ -167,7 +173,7 @@ async fn write_difference(
     let to_complete = match options.draft {
         Some(draft) => {
             let change = if visible_revision.is_some() { difference } else { Difference::between(&previous, tree) };
-            let (operations, edition) = editions::prepare(&mut writer, draft, before.as_ref(), &change).await?;
+            let (operations, edition) = editions::prepare(&mut writer, draft, before, &change).await?;
             report.edition = edition;
             operations
         }
@@ -197,7 +203,6 @@ async fn visible_revision(
         _ => return Ok(None),
     };
     // No key was written after `last_updated`, so if the number of keys is the same, the keys are the same.
-    let then = count_keys(session, keys, saved).await?;
-    let now = count_keys(session, keys, current.revision).await?;
+    let (then, now) = tokio::try_join!(count_keys(session, keys, saved), count_keys(session, keys, current.revision))?;
     Ok((then.is_none() || then == now).then_some(saved))
 }

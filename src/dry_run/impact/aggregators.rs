@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use super::Changes;
 use super::{Change, ChangeKind, Comparison, Consequence, Loss, losses};
 use crate::config::model::AggregatorGroup;
-use crate::desired::IndexedCluster;
 use crate::dry_run::Forecast;
 use crate::dry_run::{MoveReason, Scenario, configured};
 use crate::placement::PlacementInput;
@@ -16,6 +15,10 @@ use crate::util::words::pluralize;
 impl Comparison<'_> {
     pub(super) fn compare_aggregators(&mut self, running: Option<&BTreeMap<Name, PlacementInput>>) {
         let Comparison { before, after, .. } = *self;
+        let is_unchanged = |(name, group)| self.is_placed_alike(name, group);
+        if before.cluster.groups.len() == after.cluster.groups.len() && after.cluster.groups.iter().all(is_unchanged) {
+            return;
+        }
         let placed = |(name, in_blocks): (Name, Scenario)| {
             let reported = running.and_then(|running| running.get(&name)).filter(|situation| situation.is_placed);
             (name, reported.cloned().unwrap_or_else(|| in_blocks.settled()))
@@ -42,23 +45,26 @@ impl Comparison<'_> {
         }
     }
 
+    /// Returns whether a group has the members, the weights and the producers of the group that it succeeds.
+    fn is_placed_alike(&self, name: &Name, group: &AggregatorGroup) -> bool {
+        let Comparison { before, after, .. } = *self;
+        let Some((previous, was)) =
+            self.predecessors.get(name).and_then(|name| before.cluster.groups.get_key_value(*name))
+        else {
+            return false;
+        };
+        was.aggregators == group.aggregators
+            && was.producers.keys().eq(group.producers.keys())
+            && before.relations.daemons_advertising_to(previous).eq(after.relations.daemons_advertising_to(name))
+            && group.aggregators.iter().all(|name| before.cluster.workload_of(name) == after.cluster.workload_of(name))
+    }
+
     fn compare_group(&mut self, name: &Name, group: &AggregatorGroup, assumed: &Scenario, is_maestro_up: bool) {
         let before = &self.before.cluster;
         let after = &self.after.cluster;
         let Scenario { gone, new, lost, .. } = assumed;
         let previous = self.predecessors.get(name).copied();
-        let is_placed_alike = |was: &AggregatorGroup| {
-            was.aggregators == group.aggregators
-                && was.producers.keys().eq(group.producers.keys())
-                && previous.is_some_and(|previous| {
-                    let advertisers = |site: &'_ IndexedCluster, group| -> Vec<Name> {
-                        site.relations.daemons_advertising_to(group).cloned().collect()
-                    };
-                    advertisers(self.before, previous) == advertisers(self.after, name)
-                })
-                && group.aggregators.iter().all(|name| before.workload_of(name) == after.workload_of(name))
-        };
-        if previous.and_then(|previous| before.groups.get(previous)).is_some_and(is_placed_alike) {
+        if self.is_placed_alike(name, group) {
             return;
         }
         let forecast = assumed.forecast();

@@ -35,7 +35,7 @@ use crate::config::model::Cluster;
 use crate::controller::match_renamed_groups;
 use crate::desired::{IndexedCluster, Subject};
 use crate::placement::PlacementInput;
-use crate::util::{Name, NameSet};
+use crate::util::{Name, NameSet, parallel};
 
 /// Returns the changes on the daemons when the configuration `after` replaces `before`, the greatest loss first.
 ///
@@ -50,7 +50,8 @@ pub fn predict_changes(
         let updaters = cluster.groups.values().flat_map(|group| &group.updaters);
         updaters.filter(|updater| updater.producers != [".*"]).map(|updater| updater.name.clone()).collect()
     });
-    let [before, after] = &[before, after].map(|cluster| IndexedCluster::of(Arc::new(cluster).resolved_for_daemons()));
+    let index = |cluster: Cluster| IndexedCluster::of(Arc::new(cluster).resolved_for_daemons());
+    let (before, after) = &parallel::join(|| index(before), || index(after));
     let groups = before.cluster.groups.iter().map(|(name, group)| (name, group.aggregators.as_slice()));
     let mut comparison = Comparison {
         before,

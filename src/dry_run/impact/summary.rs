@@ -12,7 +12,7 @@ use crate::util::{NameSet, printable};
 const MAX_LINES: usize = 10;
 
 /// Returns one line for each effect on the daemons, the greatest loss first.
-pub fn summarize(before: &Cluster, after: &Cluster, is_maestro_running: bool) -> String {
+pub fn summarize(before: Cluster, after: Cluster, is_maestro_running: bool) -> String {
     if before.daemons.is_empty() {
         let names: NameSet = after.daemons.keys().cloned().collect();
         return format!(
@@ -21,7 +21,7 @@ pub fn summarize(before: &Cluster, after: &Cluster, is_maestro_running: bool) ->
             truncated_hostlist(&names, Some(NAMES_WIDTH))
         );
     }
-    let changes = predict_changes(before.clone(), after.clone(), is_maestro_running.then_some(&BTreeMap::new()));
+    let changes = predict_changes(before, after, is_maestro_running.then_some(&BTreeMap::new()));
     if changes.is_empty() {
         return "the running daemons are not affected".to_owned();
     }
@@ -57,7 +57,7 @@ mod tests {
             // The previous configuration comes from etcd, as it does for a load.
             let before = layout::read(&layout::write(&read(YAML))).unwrap();
             let after = read(&replacements.iter().fold(YAML.to_owned(), |yaml, (old, new)| yaml.replace(old, new)));
-            seen += &format!("{replacements:?}\n  {}\n", summarize(&before, &after, true).replace('\n', "\n  "));
+            seen += &format!("{replacements:?}\n  {}\n", summarize(before, after, true).replace('\n', "\n  "));
         }
         golden::compare("ctrl/summaries.txt", &seen);
     }
@@ -85,13 +85,13 @@ aggregators:
     #[test]
     fn entries_that_come_and_go_change_no_other_updater_or_plugin() {
         let (plain, mixed) = (site(&[], "1s"), site(&["gpu"], "1s"));
-        let (added, removed) = (summarize(&plain, &mixed, true), summarize(&mixed, &plain, true));
+        let (added, removed) = (summarize(plain.clone(), mixed.clone(), true), summarize(mixed, plain.clone(), true));
         assert!(added.contains("agg: the updater for gpu is added"), "{added}");
         assert!(removed.contains("agg: the updater for gpu is removed. No samples are lost."), "{removed}");
         for text in [added, removed] {
             assert!(["interval", "updtr_", "@", "producers"].iter().all(|word| !text.contains(word)), "{text}");
         }
-        let slower = summarize(&plain, &site(&[], "5s"), true);
+        let slower = summarize(plain, site(&[], "5s"), true);
         assert!(
             slower.contains("top: the updater changes (interval 1s -> 5s") && slower.ends_with("No samples are lost."),
             "{slower}"
@@ -100,9 +100,9 @@ aggregators:
 
     #[test]
     fn level_that_skips_the_samples_of_a_new_partition_is_named_once() {
-        let added = summarize(&site(&[], "5s"), &site(&["gpu"], "5s"), true);
+        let added = summarize(site(&[], "5s"), site(&["gpu"], "5s"), true);
         assert!(added.starts_with("gpu: `meminfo` samples every 1s, but `top` fetches it only every 5s."), "{added}");
-        let later = summarize(&site(&["gpu"], "5s"), &site(&["gpu", "big"], "5s"), true);
+        let later = summarize(site(&["gpu"], "5s"), site(&["gpu", "big"], "5s"), true);
         assert!(later.starts_with("big: `meminfo`") && !later.contains("gpu: "), "{later}");
     }
 }
