@@ -28,7 +28,7 @@ use super::{
 };
 use crate::config::model::{Cluster, Relations, UnknownNames, search_daemons};
 use crate::config_store::GapRecord;
-use crate::report::completeness::Completeness;
+use crate::report::completeness::{Completeness, DEFAULT_PERIOD};
 use crate::report::status::text::overview;
 use crate::report::status::{NodeFilter, Status, alike, daemon_details};
 use crate::report::{Code, EventFilter, EventRecorder, now_ms, select};
@@ -37,9 +37,6 @@ use crate::report::{Code, EventFilter, EventRecorder, now_ms, select};
 const USAGE: &str = "maestro serves only GET requests for these paths: / /livez /readyz /metrics /status /nodes?name=NAME \
                      /story?name=NAME /events?since_s=3600&name=NAME&code=CODE \
                      /report?since_s=86400&until_s=0&name=NAME /placement /identity\n";
-
-/// The period of `/report` without `since_s`: a week.
-const DEFAULT_REPORT_S: u64 = 7 * 86_400;
 
 /// The data sources and caches that all handlers share.
 struct Sources {
@@ -315,12 +312,12 @@ async fn report(
 ) -> Result<Response, ControlLoopUnavailable> {
     let overview = sources.control_loop.overview().await?;
     let own = sources.gap_record.journal().pages();
-    let (mut since_s, mut until_s, mut hostlists) = (DEFAULT_REPORT_S, 0, Vec::new());
+    let (mut since_s, mut until_s, mut hostlists) = (None, 0, Vec::new());
     for (key, value) in query {
         match (key.as_str(), value.parse()) {
             (OWN_DATA_QUERY, _) => return json_or_error(&overview, Ok::<_, String>(own), StatusCode::OK).await,
             ("name", _) => hostlists.push(resolve_addresses(value, &overview.cluster).await),
-            ("since_s", Ok(seconds)) => since_s = seconds,
+            ("since_s", Ok(seconds)) => since_s = Some(seconds),
             ("until_s", Ok(seconds)) => until_s = seconds,
             _ => {
                 return Ok(error_response(
@@ -330,6 +327,7 @@ async fn report(
             }
         }
     }
+    let since_s = since_s.unwrap_or(DEFAULT_PERIOD.as_secs().saturating_add(until_s));
     if since_s <= until_s {
         return Ok(error_response(StatusCode::BAD_REQUEST, &"the period must begin before it ends"));
     }

@@ -41,6 +41,9 @@ async fn gap_is_reported_for_its_node_and_survives_a_restart() {
         for wrong in [&["sampler-99"][..], &["--since", "1h", "--until", "2h"]] {
             assert_eq!(site.maestro_ctrl(&[&["report", "--address", &maestro.address], wrong].concat()).code, Some(1));
         }
+        let earlier = site.ctrl_ok(&format!("report --json --until 10d --address {}", maestro.address));
+        let earlier: Completeness = serde_json::from_str(&earlier).unwrap();
+        assert_eq!(earlier.until_ms - earlier.from_ms, 7 * 86_400_000);
         assert_eq!(maestro.end("TERM").await, Some(0));
     }
     assert!(report(&site, &["--cluster", "etcd.yaml"]).hostlists[0].no_data_ms > 4_000, "etcd answers without maestro");

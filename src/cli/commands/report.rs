@@ -14,7 +14,7 @@ use crate::cli::time::parse_time_ago;
 use crate::config::model::UnknownNames;
 use crate::config_store::GapStore;
 use crate::http::QueryError;
-use crate::report::completeness::Completeness;
+use crate::report::completeness::{Completeness, DEFAULT_PERIOD};
 use crate::report::now_ms;
 use crate::runtime::{cluster_name, read_from_etcd};
 use crate::util::time::millis;
@@ -30,9 +30,9 @@ pub struct ReportArguments {
     hostlists: Vec<String>,
 
     /// The start of the period: a duration such as 12h or 7d, or a time such as yesterday or 08:30. A time without a
-    /// zone is in UTC
-    #[arg(long, value_name = "TIME", default_value = "7d", value_parser = parse_time_ago)]
-    since: Duration,
+    /// zone is in UTC [default: a week before --until]
+    #[arg(long, value_name = "TIME", value_parser = parse_time_ago)]
+    since: Option<Duration>,
 
     /// The end of the period, in the format of --since [default: now]
     #[arg(long, value_name = "TIME", value_parser = parse_time_ago)]
@@ -43,13 +43,21 @@ pub struct ReportArguments {
     json: bool,
 }
 
+impl ReportArguments {
+    /// Returns how long ago the period begins and ends.
+    fn period(&self) -> [Duration; 2] {
+        let until = self.until.unwrap_or_default();
+        [self.since.unwrap_or(until.saturating_add(DEFAULT_PERIOD)), until]
+    }
+}
+
 /// Prints the report.
 ///
 /// # Errors
 /// Neither maestro nor etcd provides the record, a name is unknown, or the period is empty.
 pub async fn report(selection: &Selection, arguments: &ReportArguments) -> anyhow::Result<()> {
-    let ReportArguments { hostlists, since, until, .. } = arguments;
-    let (since_s, until_s) = (since.as_secs(), until.unwrap_or_default().as_secs());
+    let hostlists = &arguments.hostlists;
+    let [since_s, until_s] = arguments.period().map(|ago| ago.as_secs());
     ensure!(since_s > until_s, "the period is empty. Give a --since that is earlier than --until");
     let query = Serializer::new(String::new()).extend_pairs(hostlists.iter().map(|list| ("name", list))).finish();
     ensure!(
@@ -78,7 +86,6 @@ async fn from_etcd(maestro: &Finder, arguments: &ReportArguments) -> anyhow::Res
     let prefix = cluster_name(&store, maestro.prefix.clone()).await?;
     let cluster = read_from_etcd(&store, &prefix).await?;
     let pages = GapStore::Etcd(store, prefix).read().await?;
-    let [from_ms, until_ms] =
-        [arguments.since, arguments.until.unwrap_or_default()].map(|ago| now_ms().saturating_sub(millis(ago)));
+    let [from_ms, until_ms] = arguments.period().map(|ago| now_ms().saturating_sub(millis(ago)));
     Ok(Completeness::of(&pages, &cluster, &arguments.hostlists, from_ms..until_ms)?)
 }

@@ -15,3 +15,6 @@ mod text;
 pub use journal::{Journal, Look};
 pub use record::{Extent, Lack, Pages};
 pub use summary::{Cause, Completeness, Row, WorstNode};
+
+/// The length of a period whose start is not given: a week.
+pub const DEFAULT_PERIOD: std::time::Duration = std::time::Duration::from_hours(7 * 24);
