@@ -50,7 +50,7 @@ fn producers_to_start(config: &DaemonConfig, observed: &Observation) -> BTreeSet
     let is_running = |name: &Name| {
         observed.producers.get(name).is_some_and(|found| {
             !matches!(found.state, ProducerState::Stopped | ProducerState::Standby)
-                && !needs_shorter_timer(config, name, found)
+                && !needs_shorter_timer(config, found)
         })
     };
     let configured = config.producers.iter().map(|(name, wanted)| (name, wanted.run));

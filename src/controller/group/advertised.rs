@@ -15,7 +15,6 @@ use std::time::Duration;
 
 use super::GroupPlanner;
 use super::identification::{Sighting, former_host_of, has_moved_again, identify, identify_removed};
-use super::known_hosts::KnownHosts;
 use super::presence::{Presence, Presences};
 use crate::config::model::{AdvertisedDaemons, Cluster, Daemon, Producer};
 use crate::controller::facts::view::DaemonView;
@@ -36,7 +35,6 @@ const REMOVAL_MEMORY: Duration = Duration::from_secs(600);
 /// The advertised producers of one group.
 #[derive(Debug, Default)]
 pub(super) struct Roster {
-    pub(super) known_hosts: KnownHosts,
     /// Includes the retired producers.
     pub(super) daemons: AdvertisedDaemons,
     pub(super) presences: Presences,

@@ -35,7 +35,7 @@ pub(super) fn build(
     outcome: &mut PlanOutcome,
 ) -> Assignments {
     let mut assignments = common_assignments(state, advertised_producers(previous, context), context);
-    add_owned(&mut assignments, state, roster, context, placed_at, outcome);
+    add_owned(&mut assignments, state, context, placed_at, outcome);
     add_handovers(&mut assignments, state, context);
     if standbys::are_enabled(context) {
         add_standbys(&mut assignments, state);
@@ -88,7 +88,6 @@ pub(super) fn always_names_producers(context: PlanContext<'_>) -> bool {
 fn add_owned(
     assignments: &mut Assignments,
     state: &GroupState,
-    roster: &Roster,
     context: PlanContext<'_>,
     placed_at: MonoTime,
     outcome: &mut PlanOutcome,
@@ -104,16 +103,23 @@ fn add_owned(
             assignment.stopped.insert(producer.clone());
         } else if is_blocked_by_whole_producer(state, context, producer, owner) {
             assignment.standbys.insert(producer.clone());
+        } else if awaits_advertiser(context, producer, owner) {
+            assignment.kept.insert(producer.clone());
         } else if waits_for_services && !are_services_ready(context, producer) {
             // If an earlier maestro instance has already started the producer, it keeps running.
             assignment.kept.insert(producer.clone());
         } else {
             assignment.started.insert(producer.clone());
-            if roster.known_hosts.contains(producer) && context.views.running(owner, producer).is_none() {
-                assignment.known_hosts.insert(producer.clone());
-            }
         }
     }
+}
+
+/// Returns whether the start of an advertised producer waits, because its daemon is down. The start would give it a timer
+/// that either makes ticks late, or blocks the owner with lookups ([`crate::ldmsd::operations::advertising`]).
+fn awaits_advertiser(context: PlanContext<'_>, producer: &Name, owner: &Name) -> bool {
+    !context.can_connect(owner, producer)
+        && context.views.running(owner, producer).is_none()
+        && context.source(producer).is_some_and(|daemon| daemon.source.down.is_some())
 }
 
 /// Keeps or stops each moving producer on its previous owner, and has both owners queried about it.

@@ -162,13 +162,27 @@ fn advertisers_that_are_down_leave_no_timer_that_can_delay_a_tick() {
 }
 
 #[test]
-fn advertisers_that_move_while_they_are_down_leave_no_such_timer_either() {
+fn advertisers_that_move_while_they_are_down_get_no_timer_until_they_are_back() {
     let (mut world, nodes) = (started_advertising(1), names("node", MACHINE.nodes));
     nodes[..RACK].iter().for_each(|node| world.kill(node));
     world.run_for(10 * SECOND_US);
     world.drain(&name("agg-1"));
     world.run_for(20 * SECOND_US);
-    assert_eq!(producer_timers_us(&mut world), [MACHINE.interval_us / 2; RACK]);
+    assert_eq!(producer_timers_us(&mut world), [0; 0]);
+
+    nodes[..RACK].iter().for_each(|node| world.restart(node));
+    world.run_for(30 * SECOND_US);
+    assert_eq!(world.samples_missing(world.now_us() - 20 * SECOND_US), [""; 0]);
+}
+
+#[test]
+fn advertisers_that_only_maestro_cannot_reach_are_still_taken_over() {
+    let (mut world, rack) = (started_advertising(1), names("node", RACK));
+    world.inject(FaultKind::OutOfReach { refuses: true }.into(), &rack);
+    world.run_for(20 * SECOND_US);
+    world.kill(&name("agg-1"));
+    world.run_for(30 * SECOND_US);
+    assert_eq!(world.samples_missing(world.now_us() - 20 * SECOND_US), [""; 0]);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tracing::debug;
 
-use super::moves::earliest_failure;
+use super::moves::TURN;
 use super::paths::{self, MAX_RETRY_PAUSE, Passage, Path};
 use super::scouting::Scouting;
 use crate::config::model::{AggregatorGroup, Producer};
@@ -144,10 +144,10 @@ impl Blockage {
         // Balancing takes an advertiser from an owner to which it does not connect.
         let was_unreachable = context.group.producers.get(&self.producer).is_some_and(Producer::is_advertised)
             && !context.drains.is_drained(&self.owner);
-        let has_failed = (was_unreachable || !self.failed.is_empty())
-            && self
-                .blocked_since()
-                .is_some_and(|since| context.now.mono >= earliest_failure(context).max(since + PROMPT_CONNECTION));
+        // An overloaded maestro restarts advertisers late, so their missing connection says nothing about the owner.
+        let is_excused = context.caught_up_at.is_some_and(|time| context.now.mono < time + TURN.initial);
+        let has_failed = ((was_unreachable && !is_excused) || !self.failed.is_empty())
+            && self.blocked_since().is_some_and(|since| context.now.mono >= since + PROMPT_CONNECTION);
         self.pass_to(owner, has_failed, context.now.mono);
     }
 

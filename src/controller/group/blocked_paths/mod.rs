@@ -45,7 +45,6 @@ use crate::util::{MonoTime, Name};
 impl GroupPlanner {
     /// Records which paths are blocked, which can change without a plan. Returns whether the group needs one.
     pub(in crate::controller) fn check_paths(&mut self, context: PlanContext<'_>) -> bool {
-        self.roster.known_hosts.update(&self.state, context);
         let has_blockages = self.blockages.update(&mut self.state, context);
         trials::update(&mut self.state, context) || has_blockages || surplus_sources::need_plan(&self.state, context)
     }

@@ -35,12 +35,6 @@ const PRECEDENCE: Duration = Duration::from_secs(12);
 const SURVEY_INTERVAL: Duration = Duration::from_secs(10);
 const SURVEY_PERIOD: Duration = Duration::from_secs(120);
 
-/// Returns from when an owner can fail its turn. An overloaded maestro repairs connections late or not at all, so each
-/// turn outlasts the overload.
-pub(super) fn earliest_failure(context: PlanContext<'_>) -> MonoTime {
-    context.caught_up_at.map(|time| time + TURN.initial).unwrap_or_default()
-}
-
 impl Blockages {
     /// Gives each producer whose owner has had its turn to another member.
     pub(in crate::controller::group) fn move_overdue(
@@ -143,7 +137,7 @@ impl Blockage {
         } else {
             return None;
         };
-        Some(confirmed_at.max(self.turn_since + turn).max(earliest_failure(context)))
+        Some(confirmed_at.max(self.turn_since + turn))
     }
 
     fn has_moves_left(&self, context: PlanContext<'_>) -> bool {
