@@ -28,6 +28,6 @@ for file in $pages $examples LICENSE src/guide/page.png; do
 done
 sed -e 's|](|](src/guide/|' -e 's|src/guide/\.\./\.\./||' src/guide/SUMMARY.md >"$stage/src/SUMMARY.md"
 # The pages for contributors are not part of the book.
-sed -i -e 's|](src/guide/SUMMARY.md)|](toc.html)|' -e '/contributing\.md/d' "$stage/src/README.md"
+sed -i -e 's|](src/guide/SUMMARY.md)|](toc.html)|' -e '/src\/contributing/d' "$stage/src/README.md"
 cp config/book.toml "$stage"
 mdbook build "$stage" --dest-dir "$destination"

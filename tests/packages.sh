@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the packages and tests each one in a minimal Debian container. Runs the commands of config/README.md, and
-# checks what src/guide/production.md says about upgrades, stopping the services and removing the package.
+# checks what the manual says about upgrades, stopping the services and removing the package.
 #
 #   LDMS=/opt/ovis [PREVIOUS=DIR] tests/packages.sh [deb|rpm]
 #

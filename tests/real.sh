@@ -14,7 +14,7 @@ if [ "${1:-}" != --help ]; then
     [[ -f "${MAESTRO_TEST_LDMSD:-}" && -x "$MAESTRO_TEST_LDMSD" ]] ||
         fail "this needs an installed LDMS; set MAESTRO_TEST_LDMSD to its ldmsd, such as /opt/ovis/sbin/ldmsd"
     for program in cargo etcd ip jq unshare; do
-        command -v "$program" >/dev/null || fail "$program is missing; see \"Build and test\" in src/guide/contributing.md"
+        command -v "$program" >/dev/null || fail "$program is missing; see \"Build and test\" in src/contributing/README.md"
     done
     unshare --map-root-user --net ip link add type veth || fail "this needs user namespaces and the kernel module veth"
 fi

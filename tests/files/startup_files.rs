@@ -271,7 +271,7 @@ fn files_match_current_python_maestro_except_listed_differences() {
 
 #[test]
 fn guide_lists_every_difference_in_meaning() {
-    let guide = text_of("src/guide/takeover.md");
+    let guide = text_of("src/guide/takeover.md") + &text_of("src/guide/ldmsd_y.md");
     for (description, _) in DIFFERENCES {
         let (topic, _) = description.split_once(": ").unwrap();
         // A difference that needs no action is emphasized in the list below the table.

@@ -122,7 +122,7 @@ fn run_import(ldmsd: Ldmsd) {
     let live = r#"ldmsd -x sock:411:127.0.0.1 -m 16M &
         until (: </dev/tcp/127.0.0.1/411) 2>/dev/null; do sleep 0.1; done
         maestro_ctrl() { command maestro_ctrl "${@/#agg-*:411/127.0.0.1:411}"; }"#;
-    run_page_with(ldmsd, "takeover#details", &format!("{files}\n{hosts}\n{live}"), "");
+    run_page_with(ldmsd, "import", &format!("{files}\n{hosts}\n{live}"), "");
 }
 
 #[test]
@@ -149,15 +149,6 @@ fn balancing() {
 #[test]
 fn routine_operations() {
     run_page("routine_operations", "at_work", "until_collected");
-}
-
-#[test]
-fn site_procedures() {
-    run_page(
-        "routine_operations#details",
-        "at_work; until maestro_ctrl status 'orion-[1-2]'; do sleep 0.5; done",
-        "until_collected",
-    );
 }
 
 #[test]

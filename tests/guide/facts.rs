@@ -19,7 +19,9 @@ fn readme_shows_the_small_example_unchanged() {
 
 #[test]
 fn source_paths_in_the_contributor_pages_exist() {
-    let text = page("architecture") + &page("contributing");
+    let text =
+        [include_str!("../../src/contributing/README.md"), include_str!("../../src/contributing/architecture.md")]
+            .concat();
     let is_path = |code: &str| !code.contains(' ') && (code.starts_with("src/") || code.starts_with("tests/"));
     let paths: Vec<String> = Parser::new(&text)
         .filter_map(|event| match event {
@@ -35,7 +37,7 @@ fn source_paths_in_the_contributor_pages_exist() {
 /// The messages in the first column of the table under "Messages without a code".
 fn messages() -> Vec<String> {
     let text = page("troubleshooting");
-    let (_, rest) = text.split_once("\n### Messages without a code\n").unwrap();
+    let (_, rest) = text.split_once("\n## Messages without a code\n").unwrap();
     let table = rest.split("\n#").next().unwrap();
     let mut messages = Vec::new();
     let mut is_first_cell = false;

@@ -70,9 +70,8 @@ fn relative_links_and_anchors_resolve() {
 #[test]
 fn every_page_is_listed_in_the_summary() {
     let summary = links(&fs::read_to_string(root().join("src/guide/SUMMARY.md")).unwrap());
-    for (path, _) in pages().iter().filter(|(path, _)| !path.ends_with("README.md") && !path.ends_with("SUMMARY.md")) {
-        let name = path.file_stem().unwrap().to_str().unwrap();
-        let is_for_contributors = ["architecture", "contributing"].contains(&name);
-        assert_ne!(summary.contains(&format!("{name}.md")), is_for_contributors, "{name} in SUMMARY.md");
+    for (path, _) in pages().iter().filter(|(path, _)| path.parent().unwrap().ends_with("guide")) {
+        let name = path.file_name().unwrap().to_str().unwrap();
+        assert!(name == "SUMMARY.md" || summary.iter().any(|link| link == name), "SUMMARY.md lacks {name}");
     }
 }

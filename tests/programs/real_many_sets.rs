@@ -1,6 +1,6 @@
 //! Counts the rows of many real metric sets through a start, a restart of maestro, a drain and a crash.
 //!
-//! With parameters in `MAESTRO_MANY_SETS`, this is the benchmark of "Many metric sets" in sizing.md.
+//! With parameters in `MAESTRO_MANY_SETS`, this is the benchmark of "Many metric sets" in measurements.md.
 
 use std::collections::BTreeMap;
 use std::fs::File;

@@ -1,4 +1,4 @@
-//! The reference of a program and its subcommands in Markdown, for `src/guide/command_line.md`.
+//! The reference of a program and its subcommands in Markdown, for `src/guide/commands.md`.
 
 use clap::{Arg, Command};
 use itertools::Itertools;

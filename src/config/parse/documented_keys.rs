@@ -88,7 +88,7 @@ fn etcd_key_table_is_complete() {
     let (config, diagnostics) = etcd_file::read("etcd.yaml", "members: [{ host: a }]");
     assert!(config.is_some(), "{diagnostics:?}");
     let read = QUERIED_KEYS.take().into_iter().map(|(mapping, key)| (mapping.to_owned(), key.to_owned())).collect();
-    assert_lists(include_str!("../../guide/high_availability.md"), &read);
+    assert_lists(include_str!("../../guide/etcd_yaml.md"), &read);
 }
 
 /// Returns the table row for one spelling of a declared key. [`crate::config::yaml::record`] gives the format of the

@@ -166,8 +166,8 @@ conditions! {
             .object(variable)
     }
 
-    /// A listener, environment variable, setting, subscription or plugin has been removed from the configuration, and a
-    /// running ldmsd cannot undo it.
+    /// A listener, environment variable, setting, subscription or plugin has been removed from the configuration, and only a
+    /// restart of the ldmsd undoes it safely.
     REMOVAL_NEEDS_RESTART = RemovalNeedsRestart {
         daemons: NameSet,
         /// The object, such as `environment variable TZ`.

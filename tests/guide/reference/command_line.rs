@@ -1,4 +1,4 @@
-//! `command_line.md` is generated from the option definitions.
+//! `commands.md` is generated from the option definitions.
 
 use std::fs;
 use std::process::Command;
@@ -14,5 +14,5 @@ fn page_describes_every_command_and_option() {
         assert!(Command::new(program).arg("--manual").arg(directory.path()).status().unwrap().success());
         fs::read_to_string(directory.path().join(file)).unwrap()
     });
-    assert_generated("command_line.md", &chapters.join("\n"));
+    assert_generated("commands.md", &chapters.join("\n"));
 }

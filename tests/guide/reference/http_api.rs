@@ -1,4 +1,4 @@
-//! `http_api.md` describes the routes, status codes and JSON that the programs implement.
+//! `http_api.md` and `json.md` describe the routes, status codes and JSON that the programs implement.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -24,6 +24,7 @@ use super::server::Server;
 use crate::root;
 
 const PAGE: &str = "http_api.md";
+const FIELDS: &str = "json.md";
 const ROUTER: &str = include_str!("../../../src/http/paths.rs");
 
 fn column(heading: &str, index: usize) -> BTreeSet<String> {
@@ -130,7 +131,7 @@ async fn check_commands(types: &mut Types) {
     maestro_ctrl(&["load", "small.yaml", "--cluster", "etcd.yaml", "--reason", "test"], directory).await;
     // The JSON of `diff` and `rollback --diff` has a section of its own.
     let mut listed = BTreeSet::from(["diff", "rollback"].map(str::to_owned));
-    for row in rows(PAGE, "JSON output of maestro_ctrl") {
+    for row in rows(FIELDS, "JSON output of maestro_ctrl") {
         let line = row[0].trim_matches('`').replace("NAME", "node-1");
         let mut arguments: Vec<&str> = line.split(' ').skip(1).collect();
         listed.insert(arguments[0].to_owned());
@@ -183,10 +184,10 @@ async fn page_lists_exactly_the_json_fields_and_values() {
     let with_file = Identity { copy: Some("site.json".into()), directory_id: Some("1".into()), ..Identity::default() };
     types.check("array of Identity", &json!([with_etcd, with_file]), "/identity");
     check_commands(&mut types).await;
-    assert!(types.unseen.is_empty(), "{PAGE} lists what the programs never write: {:?}", types.unseen);
+    assert!(types.unseen.is_empty(), "{FIELDS} lists what the programs never write: {:?}", types.unseen);
     types.check(
         "Notification",
-        &serde_json::from_str(&code_block(PAGE, "Notification", "json")).unwrap(),
+        &serde_json::from_str(&code_block(FIELDS, "Notification", "json")).unwrap(),
         "the example",
     );
 }

@@ -1,4 +1,4 @@
-//! Checks JSON values against the tables of `http_api.md`.
+//! Checks JSON values against the tables of `json.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,7 @@ impl Types {
     pub(crate) fn of_page() -> Types {
         let mut types = Types { objects: BTreeMap::new(), enums: BTreeMap::new(), unseen: BTreeSet::new() };
         // The unit tests of `diff` check the JSON of a preview, which comes last.
-        for table in tables("http_api.md").into_iter().take_while(|table| table.heading != "JSON output of a preview") {
+        for table in tables("json.md").into_iter().take_while(|table| table.heading != "JSON output of a preview") {
             let names: Vec<String> = table.rows.iter().map(|row| row[0].trim_matches('`').to_owned()).collect();
             match table.columns[0].as_str() {
                 "Field" => {
@@ -43,7 +43,7 @@ impl Types {
 
     /// Asserts that a value has a type, written as on the page. `place` is for the failure message.
     pub(crate) fn check(&mut self, kind: &str, value: &Value, place: &str) {
-        let wrong = || -> ! { panic!("{place}: http_api.md says `{kind}`, but the value is {value}") };
+        let wrong = || -> ! { panic!("{place}: json.md says `{kind}`, but the value is {value}") };
         if let Some(kind) = kind.strip_suffix(" or null") {
             if !value.is_null() {
                 self.check(kind, value, place);
@@ -61,7 +61,7 @@ impl Types {
             self.take_fields(kind, &mut rest);
             // Only maestro 0.10.0 reads this.
             rest.remove("cure");
-            assert!(rest.is_empty(), "{place}: http_api.md lacks these fields of {kind}: {rest:?}");
+            assert!(rest.is_empty(), "{place}: json.md lacks these fields of {kind}: {rest:?}");
         } else if let Some(values) = self.enums.get(kind) {
             let known = values.iter().find(|known| value == *known).unwrap_or_else(|| wrong());
             self.unseen.remove(&format!("{kind}.{known}"));
@@ -72,7 +72,7 @@ impl Types {
                 "integer" | "timestamp" => value.is_i64() || value.is_u64(),
                 "number" => value.is_number(),
                 "array" => value.is_array(),
-                _ => panic!("{place}: http_api.md does not define the type `{kind}`"),
+                _ => panic!("{place}: json.md does not define the type `{kind}`"),
             };
             if !matches {
                 wrong();
@@ -90,7 +90,7 @@ impl Types {
                 self.check(kind.trim_end_matches(", optional"), &value, &place);
                 self.unseen.remove(&place);
             } else {
-                assert!(kind.ends_with(", optional"), "{place} is missing, but http_api.md does not call it optional");
+                assert!(kind.ends_with(", optional"), "{place} is missing, but json.md does not call it optional");
             }
         }
     }
@@ -98,7 +98,7 @@ impl Types {
 
 /// Turns `array of [Node](#node)` into `array of Node`, and checks that the link leads to the heading of that type.
 pub(crate) fn without_links(cell: &str) -> String {
-    let link = Regex::new(r"\[([^\]]+)\]\(#([^)]+)\)").unwrap();
+    let link = Regex::new(r"\[([^\]]+)\]\((?:json\.md)?#([^)]+)\)").unwrap();
     for found in link.captures_iter(cell) {
         assert_eq!(found[1].to_lowercase().replace(' ', "-"), found[2], "{cell}");
     }

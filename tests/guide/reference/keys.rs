@@ -1,4 +1,4 @@
-//! The types, defaults and required keys in `yaml_keys.md` and `high_availability.md` are those of the parsers.
+//! The types, defaults and required keys in `yaml_keys.md` and `etcd_yaml.md` are those of the parsers.
 //!
 //! `src/config/parse/documented_keys.rs` checks that the pages list every key.
 
@@ -98,7 +98,7 @@ struct Key {
 impl Key {
     fn all() -> Vec<Key> {
         let mut keys = Vec::new();
-        for page in ["yaml_keys.md", "high_availability.md"] {
+        for page in ["yaml_keys.md", "etcd_yaml.md"] {
             for table in tables(page).into_iter().filter(|table| table.columns[0] == "Key") {
                 let mapping = table.heading.split_once(": ").unwrap().1;
                 let (template, contents) = case(mapping);
@@ -109,7 +109,7 @@ impl Key {
                     kind: row[1].clone(),
                     default: row[2].clone(),
                     is_alias: row.iter().any(|cell| cell.starts_with("Alias of")),
-                    is_for_etcd: page == "high_availability.md",
+                    is_for_etcd: page == "etcd_yaml.md",
                     template: template.clone(),
                     contents: contents.iter().map(parse).collect(),
                 }));
@@ -202,6 +202,6 @@ fn explicit_default_equals_omitted_key() {
 
 #[test]
 fn example_of_etcd_yaml_is_valid() {
-    let (config, diagnostics) = etcd_file::read("etcd.yaml", &code_block("high_availability.md", "etcd.yaml", "yaml"));
+    let (config, diagnostics) = etcd_file::read("etcd.yaml", &code_block("etcd_yaml.md", "etcd.yaml", "yaml"));
     assert!(config.is_some() && diagnostics.is_empty(), "{diagnostics:?}");
 }

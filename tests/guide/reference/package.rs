@@ -44,13 +44,8 @@ fn book_has_every_page_a_search_index_and_the_targets_of_all_links_and_runbooks(
     let read = |path: PathBuf| (path.clone(), fs::read_to_string(path).unwrap());
     let pages: BTreeMap<PathBuf, String> = files_with("html", &book).into_iter().map(read).collect();
     let is_missing = |page: &PathBuf| !book.join(page.strip_prefix(root()).unwrap()).with_extension("html").exists();
-    let mut missing: Vec<PathBuf> =
-        files_with("md", &root().join("src/guide")).into_iter().filter(is_missing).collect();
-    missing.sort();
-    assert_eq!(
-        missing,
-        ["SUMMARY.md", "architecture.md", "contributing.md"].map(|it| root().join("src/guide").join(it))
-    );
+    let missing: Vec<PathBuf> = files_with("md", &root().join("src/guide")).into_iter().filter(is_missing).collect();
+    assert_eq!(missing, [root().join("src/guide/SUMMARY.md")]);
     assert!(!book.join("config/package.sh").exists() && files_with("rs", &book).is_empty());
     let mut scripts = files_with("js", &book).into_iter().map(read);
     assert!(scripts.any(|(_, text)| text.contains("conditions.html#aggregator_down")), "there is no search index");

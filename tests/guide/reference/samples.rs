@@ -1,7 +1,7 @@
 //! A value of each type that is written as JSON, with every optional field set.
 //!
 //! The struct literals and the matches are exhaustive on purpose. If a new field or variant breaks the build, give it a
-//! value that is not omitted from the JSON, then describe it in `src/guide/http_api.md`.
+//! value that is not omitted from the JSON, then describe it in `src/guide/json.md`.
 
 use std::collections::BTreeMap;
 
@@ -347,7 +347,7 @@ fn forecast() -> Forecast {
     }
 }
 
-/// The samples, each with its type name in `http_api.md`.
+/// The samples, each with its type name in `json.md`.
 pub(crate) fn all() -> Vec<(&'static str, Value)> {
     let holds = variants!(
         Hold: Paused, DownstreamPaused, Pinned, Avoided, NeighborMoves, Disconnection, NewOwner, Report, JustStarted,

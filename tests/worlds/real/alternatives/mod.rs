@@ -1,4 +1,4 @@
-//! Measures the comparison with the alternatives in failover.md.
+//! Measures the comparison with the alternatives in measurements.md.
 
 pub(crate) mod trial;
 
