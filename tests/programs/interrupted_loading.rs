@@ -110,7 +110,13 @@ async fn terminal_shows_what_load_waits_for_and_prompts_before_delete() {
         .await;
     client.delete(LOCK, None).await.unwrap();
     watched.ends_with(0).await;
-    assert_eq!(plain.ends_with(0).await.lines().count(), 3, "without a terminal, no progress is shown");
+    // The load that gets the lock first describes the change, on indented lines.
+    let output = plain.ends_with(0).await;
+    assert_eq!(
+        output.lines().filter(|line| !line.starts_with("  ")).count(),
+        3,
+        "without a terminal, no progress is shown"
+    );
 
     for (answer, code, left) in [("n", 1, 1), ("y", 0, 0)] {
         let output = Running::start(&site, "delete", Some(answer)).ends_with(code).await;

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use tracing::debug;
 
-use super::moves::TURN;
 use super::paths::{self, MAX_RETRY_PAUSE, Passage, Path};
 use super::scouting::Scouting;
 use crate::config::model::{AggregatorGroup, Producer};
@@ -19,6 +18,8 @@ const PROBATION: Duration = Duration::from_secs(15);
 const PROMPT_CONNECTION: Duration = Duration::from_secs(5);
 /// A healthy connection looks blocked for less than this while it is being made.
 pub(super) const CONFIRMATION: Duration = Duration::from_secs(4);
+/// After an overload, maestro has restarted the waiting advertisers within this time.
+const CATCH_UP_TIME: Duration = Duration::from_secs(20);
 
 /// A substitute with a working path reaches a running daemon within this time.
 pub(super) const SEARCH_TIME: Duration = Duration::from_secs(10);
@@ -145,7 +146,7 @@ impl Blockage {
         let was_unreachable = context.group.producers.get(&self.producer).is_some_and(Producer::is_advertised)
             && !context.drains.is_drained(&self.owner);
         // An overloaded maestro restarts advertisers late, so their missing connection says nothing about the owner.
-        let is_excused = context.caught_up_at.is_some_and(|time| context.now.mono < time + TURN.initial);
+        let is_excused = context.caught_up_at.is_some_and(|time| context.now.mono < time + CATCH_UP_TIME);
         let has_failed = ((was_unreachable && !is_excused) || !self.failed.is_empty())
             && self.blocked_since().is_some_and(|since| context.now.mono >= since + PROMPT_CONNECTION);
         self.pass_to(owner, has_failed, context.now.mono);

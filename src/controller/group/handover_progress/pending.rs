@@ -158,8 +158,8 @@ impl PendingHandover<'_> {
             successors.iter().any(|(_, owner)| paths::is_being_reconnected(self.context, owner))
         };
         // A split is never undone, so the handover of a split producer is never abandoned.
-        let is_final = || !is_split(self.context.group, &self.key.producer) && !(is_reconnecting() && have_sets());
-        if now >= self.deadline() && is_final() {
+        let may_wait = || is_split(self.context.group, &self.key.producer) || (is_reconnecting() && have_sets());
+        if now >= self.deadline() && !may_wait() {
             Step::Abandon
         } else {
             Step::wait(
