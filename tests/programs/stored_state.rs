@@ -14,13 +14,19 @@ use crate::site::{Maestro, Site, TIMEOUT, WITH_ETCD, WITH_FILE, ran_in_own_netwo
 const YAML: &str = include_str!("../fixtures/releases/cluster.yaml");
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/releases/", env!("CARGO_PKG_VERSION"));
 /// The fields that show each part of the story in the stored state.
-const FIELDS: [&str; 6] = [
+const FIELDS: [&str; 12] = [
     r#""failover_open":true"#,
     r#""bypassed":{""#,
     r#""left":"#,
     r#""reason":"firmware""#,
     r#""reason":"debugging""#,
     r#""is_told":true"#,
+    r#""former_listeners":["#,
+    r#""row_bytes":{"#,
+    r#""plugin flat":"!"#,
+    r#"{"observed":"#,
+    r#"{"listed":"#,
+    r#"{"gap":"#,
 ];
 
 /// The text of each key or file, by its name.
@@ -52,6 +58,7 @@ async fn in_namespace_record_stored_state() {
         assert!(has_all_fields(&state), "{state:#?}");
         recording.extend(state);
     }
+    assert!(recording["etcd.json"].contains(r#"\"reason\":\"review\""#));
     for (name, text) in recording {
         let path = Path::new(FOLDER).join(name);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -62,7 +69,7 @@ async fn in_namespace_record_stored_state() {
 async fn play_story(site: &Site, has_etcd: bool) -> Maestro {
     let load = || {
         if has_etcd {
-            site.load();
+            site.ctrl_ok("load cluster.yaml --cluster etcd.yaml --reason review");
         }
     };
     let source = if has_etcd { WITH_ETCD } else { WITH_FILE };
@@ -71,17 +78,31 @@ async fn play_story(site: &Site, has_etcd: bool) -> Maestro {
     let mut maestro = site.maestro(&[&source[..], &["--notify", "./notify.sh", "--notify-after", "1s"]].concat());
     maestro.until_healthy().await;
 
-    let yaml = fs::read_to_string(site.path("cluster.yaml")).unwrap();
-    site.write_text(
-        "cluster.yaml",
-        &yaml.replace("[1-5]", "[1-4]").replace("1-25]", "1-24]").replace("1-45]", "1-44]"),
-    );
-    load();
+    // These outages leave gaps in the record.
+    site.sim_command("kill", &["top"]);
+    site.sim_command("kill", &["sampler-10"]);
+    maestro.until_condition("SAMPLER_DOWN").await;
+    site.sim_command("start", &["sampler-10"]);
+    maestro.until("sampler-10 is up", |status| status.samplers.down.is_empty()).await;
+    site.sim_command("start", &["top"]);
+    maestro.until_healthy().await;
+
+    let edit = |replacements: &[(&str, &str)]| {
+        let yaml = fs::read_to_string(site.path("cluster.yaml")).unwrap();
+        site.write_text("cluster.yaml", &replacements.iter().fold(yaml, |yaml, (old, new)| yaml.replace(old, new)));
+        load();
+    };
+    let next_port = ("ports: 10301, maestro_comm: true }, { ports: 10302", "ports: 10302, maestro_comm: true");
+    edit(&[("[1-5]", "[1-4]"), ("1-25]", "1-24]"), ("1-45]", "1-44]"), next_port]);
     maestro.until("agg-5 has left", |status| status.groups.iter().all(|group| group.aggregators.len() < 5)).await;
     maestro.until_healthy().await;
 
     let selection = format!("--address {} {}", maestro.address, if has_etcd { "--cluster etcd.yaml" } else { "" });
     site.ctrl_ok(&format!("drain agg-3 --for 1day --reason firmware --wait {selection}"));
+
+    site.sim_command("fault", &["--verb", "config", "top", "refuse", "22"]);
+    edit(&[("stores:\n", "stores:\n  flat: { daemons: *top, plugin: flat, container: flat, schema: loadavg }\n")]);
+    maestro.until_condition("COMMAND_REJECTED").await;
 
     let data_address = format!("{}.41", site.network());
     let cut = site.command("ip").args(["route", "add", "blackhole", &data_address, "table", "local"]).status();
@@ -102,7 +123,9 @@ async fn play_story(site: &Site, has_etcd: bool) -> Maestro {
 fn has_all_fields(state: &Texts) -> bool {
     // In the checkpoint and in etcd.json, the entries are strings with escaped quotes.
     let text = String::from_iter(state.values().map(|text| text.replace('\\', "")));
-    FIELDS.iter().all(|field| text.contains(field))
+    let missing = Vec::from_iter(FIELDS.into_iter().filter(|field| !text.contains(field)));
+    println!("missing: {missing:?}");
+    missing.is_empty()
 }
 
 async fn stored_state(site: &Site, etcd: Option<&Etcd>) -> Texts {
@@ -111,8 +134,15 @@ async fn stored_state(site: &Site, etcd: Option<&Etcd>) -> Texts {
     let mut state = Texts::new();
     for path in fs::read_dir(site.path(directory)).unwrap().map(|entry| entry.unwrap().path()) {
         // A file that is being replaced has a temporary name without an extension.
-        if let Some(extension) = path.extension() {
-            state.insert(format!("{folder}/site.{}", extension.display()), fs::read_to_string(&path).unwrap());
+        let Some(extension) = path.extension() else { continue };
+        let name = format!("{folder}/site.{}", extension.display());
+        if path.is_dir() {
+            let pages = fs::read_dir(&path).unwrap().map(|entry| entry.unwrap());
+            state.extend(pages.filter_map(|page| {
+                Some((format!("{name}/{}", page.file_name().display()), fs::read_to_string(page.path()).ok()?))
+            }));
+        } else {
+            state.insert(name, fs::read_to_string(&path).unwrap());
         }
     }
     if let Some(etcd) = etcd {
