@@ -45,10 +45,6 @@ async fn changed_password_is_reported_until_a_reload_and_one_instance_manages() 
 
     spare.process.signal("HUP");
     until_ready(&spare, true).await;
-    // Only recent versions of etcd also deny the renewal of a lease.
-    let mut administrator = etcd.administrator().await;
-    let claim = administrator.get("/maestro/orion/instances/live/alone", None).await.unwrap();
-    administrator.lease_revoke(claim.kvs()[0].lease()).await.unwrap();
     working.until_waiting().await;
     until_ready(&working, false).await;
 
