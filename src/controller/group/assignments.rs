@@ -7,12 +7,14 @@ use std::time::Duration;
 use super::advertised::Roster;
 use super::handover::begins_with_boost;
 use super::handover_progress::has_missed_gaps;
+use super::presence::Presence;
 use super::state::{GroupState, HandoverKey};
 use super::{overdue_stops, retirement, standbys, surplus_sources};
 use crate::controller::facts::contact::Contact;
 use crate::controller::facts::view::CollectionState;
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::desired::Assignment;
+use crate::ldmsd::observation::ObservedProducer;
 use crate::util::{MonoTime, Name};
 
 /// In a group of up to this size, every producer is added to every aggregator, running or not, as in the Python
@@ -35,7 +37,7 @@ pub(super) fn build(
     outcome: &mut PlanOutcome,
 ) -> Assignments {
     let mut assignments = common_assignments(state, advertised_producers(previous, context), context);
-    add_owned(&mut assignments, state, context, placed_at, outcome);
+    add_owned(&mut assignments, state, roster, context, placed_at, outcome);
     add_handovers(&mut assignments, state, context);
     if standbys::are_enabled(context) {
         add_standbys(&mut assignments, state);
@@ -88,6 +90,7 @@ pub(super) fn always_names_producers(context: PlanContext<'_>) -> bool {
 fn add_owned(
     assignments: &mut Assignments,
     state: &GroupState,
+    roster: &Roster,
     context: PlanContext<'_>,
     placed_at: MonoTime,
     outcome: &mut PlanOutcome,
@@ -99,7 +102,8 @@ fn add_owned(
     }
     for (producer, owner) in state.owners() {
         let Some(assignment) = assignments.get_mut(owner) else { continue };
-        if is_stopped_until_back(context, producer, owner) {
+        if is_stopped_until_back(context, producer, owner) || would_reject_advertiser(roster, context, producer, owner)
+        {
             assignment.stopped.insert(producer.clone());
         } else if is_blocked_by_whole_producer(state, context, producer, owner) {
             assignment.standbys.insert(producer.clone());
@@ -114,12 +118,34 @@ fn add_owned(
     }
 }
 
+/// Returns whether an owner keeps a dead connection to an advertiser that is down, and would therefore reject it at its
+/// boot ([`crate::ldmsd::operations::advertising`]). A daemon that only hangs stays connected to the other members.
+fn would_reject_advertiser(roster: &Roster, context: PlanContext<'_>, producer: &Name, owner: &Name) -> bool {
+    if !roster.presences.by_producer().get(producer).is_some_and(Presence::has_lost_all_but_one) {
+        return false;
+    }
+    let down = context.source(producer).filter(|daemon| daemon.source.down.is_some());
+    down.zip(context.views.running(owner, producer)).is_some_and(|(daemon, view)| match view.state() {
+        CollectionState::Stuck { is_confirmed } => is_confirmed,
+        // A newer connection shows that the daemon is alive.
+        CollectionState::NoSets | CollectionState::NotReady => view.advertising_since <= daemon.since,
+        _ => false,
+    }) && passive_producer(context, producer, owner).is_some()
+}
+
 /// Returns whether the start of an advertised producer waits, because its daemon is down. The start would give it a timer
 /// that either makes ticks late, or blocks the owner with lookups ([`crate::ldmsd::operations::advertising`]).
 fn awaits_advertiser(context: PlanContext<'_>, producer: &Name, owner: &Name) -> bool {
     !context.can_connect(owner, producer)
         && context.views.running(owner, producer).is_none()
         && context.source(producer).is_some_and(|daemon| daemon.source.down.is_some())
+        // maestro shortens the timer only while the producer is connected, so the owner then knows the address too.
+        && passive_producer(context, producer, owner).is_none_or(ObservedProducer::has_initial_timer)
+}
+
+/// Returns an advertised producer as its owner lists it, unless the owner makes the connection itself.
+fn passive_producer<'a>(context: PlanContext<'a>, producer: &Name, owner: &Name) -> Option<&'a ObservedProducer> {
+    context.views.observed(owner)?.producers.get(producer).filter(|found| found.awaits_advertisements())
 }
 
 /// Keeps or stops each moving producer on its previous owner, and has both owners queried about it.

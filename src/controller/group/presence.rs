@@ -71,6 +71,11 @@ impl Presences {
 }
 
 impl Presence {
+    /// Returns whether only one of the aggregators to which the daemon has advertised itself is still connected.
+    pub(super) fn has_lost_all_but_one(&self) -> bool {
+        self.connected_to.len() == 1 && self.listed_by.len() > 1
+    }
+
     fn read(context: PlanContext<'_>, producer: &Name) -> Option<Presence> {
         let report = |(index, aggregator)| {
             let view = context.views.up(aggregator)?.producers.get(producer).filter(|view| view.is_advertised)?;

@@ -65,6 +65,11 @@ impl ObservedProducer {
         self.is_advertised() && self.kind != "advertised, active"
     }
 
+    /// Returns whether an advertised producer still has the timer of 36 minutes with which ldmsd creates it.
+    pub(crate) fn has_initial_timer(&self) -> bool {
+        self.reconnect_us.is_none_or(|us| us >= i32::MAX.unsigned_abs().into())
+    }
+
     /// Returns whether the producer is connected, has at least one set, and all its sets are ready to be updated.
     pub fn is_ready(&self) -> bool {
         self.state == ProducerState::Connected

@@ -175,6 +175,61 @@ fn advertisers_that_move_while_they_are_down_get_no_timer_until_they_are_back() 
     assert_eq!(world.samples_missing(world.now_us() - 20 * SECOND_US), [""; 0]);
 }
 
+/// An aggregator that still has the dead connection rejects the advertisement, and each repair takes four commands.
+#[test]
+fn advertisers_that_boot_after_a_loss_of_power_are_accepted_without_a_repair() {
+    let (mut world, nodes) = (started_advertising(1), names("node", MACHINE.nodes));
+    let owners = world.owners();
+    world.inject(OFF, &nodes);
+    world.run_for(60 * SECOND_US);
+    assert_eq!(producer_timers_us(&mut world), [MACHINE.interval_us / 2; MACHINE.nodes]);
+    let boot_us = world.now_us();
+    world.revert(OFF, &nodes);
+    world.run_for(40 * SECOND_US);
+    assert_eq!([Verb::PrdcrStop, Verb::AdvertiserStop].map(|verb| sent(&world, boot_us, verb).len()), [0, 0]);
+    assert_eq!(world.samples_missing(boot_us + 10 * SECOND_US), [""; 0]);
+    assert_eq!(world.owners(), owners);
+}
+
+/// The new owner's request for the metric sets keeps the dead connection open.
+#[test]
+fn advertiser_that_loses_power_as_it_moves_holds_up_no_later_drain() {
+    let (mut world, node) = (started_advertising(1), [name("node-1")]);
+    let producer = world.producer_of("node-1");
+    let owner_in = |world: &mut World| world.owners().into_iter().find(|((_, each), _)| *each == producer).unwrap().1;
+    world.inject(OFF, &node);
+    for _ in 0..2 {
+        let owner = owner_in(&mut world);
+        world.drain(&owner);
+        world.run_for(60 * SECOND_US);
+        assert_ne!(owner_in(&mut world), owner);
+    }
+    world.revert(OFF, &node);
+    world.run_for(30 * SECOND_US);
+    assert_eq!(world.samples_missing(world.now_us() - 20 * SECOND_US), [""; 0]);
+}
+
+#[test]
+fn advertiser_that_only_hangs_keeps_its_connection() {
+    let (mut world, node) = (started_advertising(1), [name("node-1")]);
+    let (begin_us, hang) = (world.now_us(), Fault::from(FaultKind::Hanging));
+    world.inject(hang, &node);
+    world.run_for(60 * SECOND_US);
+    assert_eq!(sent(&world, begin_us, Verb::PrdcrStop), [].into());
+}
+
+#[test]
+fn advertiser_that_reaches_only_its_aggregator_keeps_its_connection() {
+    let (mut world, node) = (started_advertising(1), name("node-1"));
+    let begin_us = world.now_us();
+    world.inject(FaultKind::OutOfReach { refuses: true }.into(), std::slice::from_ref(&node));
+    for other in &names("agg", MACHINE.aggregators)[1..] {
+        world.inject(CUT, &[other.clone(), node.clone()]);
+    }
+    world.run_for(90 * SECOND_US);
+    assert_eq!(world.samples_missing(begin_us), [""; 0]);
+}
+
 #[test]
 fn advertisers_that_only_maestro_cannot_reach_are_still_taken_over() {
     let (mut world, rack) = (started_advertising(1), names("node", RACK));
