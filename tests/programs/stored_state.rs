@@ -14,7 +14,7 @@ use crate::site::{Maestro, Site, TIMEOUT, WITH_ETCD, WITH_FILE, ran_in_own_netwo
 const YAML: &str = include_str!("../fixtures/releases/cluster.yaml");
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/releases/", env!("CARGO_PKG_VERSION"));
 /// The fields that show each part of the story in the stored state.
-const FIELDS: [&str; 12] = [
+const FIELDS: [&str; 14] = [
     r#""failover_open":true"#,
     r#""bypassed":{""#,
     r#""left":"#,
@@ -22,11 +22,13 @@ const FIELDS: [&str; 12] = [
     r#""reason":"debugging""#,
     r#""is_told":true"#,
     r#""former_listeners":["#,
+    r#""process":{"worker":"#,
     r#""row_bytes":{"#,
     r#""plugin flat":"!"#,
     r#"{"observed":"#,
     r#"{"listed":"#,
     r#"{"gap":"#,
+    r#"{"uncounted":"#,
 ];
 
 /// The text of each key or file, by its name.
@@ -85,6 +87,10 @@ async fn play_story(site: &Site, has_etcd: bool) -> Maestro {
     site.sim_command("start", &["sampler-10"]);
     maestro.until("sampler-10 is up", |status| status.samplers.down.is_empty()).await;
     site.sim_command("start", &["top"]);
+    maestro.until_healthy().await;
+    site.sim_command("pause", &["top"]);
+    maestro.until_condition("AGGREGATOR_DOWN").await;
+    site.sim_command("resume", &["top"]);
     maestro.until_healthy().await;
 
     let edit = |replacements: &[(&str, &str)]| {
