@@ -45,6 +45,8 @@ pub(super) struct Family<'a> {
     /// The shapes on the samplers that are running, whichever aggregator they reach.
     pub(super) live: Vec<Shape>,
     pub(super) offers: &'a Offers<'a>,
+    /// The shapes of the sets that are offered to the policy. Empty while they can show nothing new.
+    pub(super) own_shapes: Vec<Shape>,
     /// The lists whose producer is reconnecting, and so offers nothing for a moment.
     pub(super) sought: BTreeSet<u64>,
     /// The names of the metrics that have been read, by digest.
@@ -267,11 +269,9 @@ impl Family<'_> {
         records.row_bytes.get(&table).copied().filter(|_| records.columns.get(&table) == Some(&digest))
     }
 
-    /// Returns the sizes of the rows with a list. Nodes that another aggregator stores do not count.
+    /// Returns the sizes of the rows with a list. Nodes that another policy or aggregator stores do not count.
     fn row_sizes(&self, digest: u64) -> BTreeSet<u64> {
-        let offered = self.offers.lists.get(&digest).into_iter().flat_map(|list| &list.shapes);
-        let everywhere = self.live.iter().filter(|shape| self.live.iter().all(|other| other == *shape));
-        offered.chain(everywhere).filter(|shape| shape.digest == digest).filter_map(|shape| shape.row_bytes).collect()
+        self.own_shapes.iter().filter(|shape| shape.digest == digest).filter_map(|shape| shape.row_bytes).collect()
     }
 
     /// Records the layout of the table that a policy is about to write, or is known to write.

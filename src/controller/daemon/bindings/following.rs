@@ -81,16 +81,27 @@ impl<'a> Round<'a> {
         let mut configs = store.into_iter().flat_map(|store| &store.configs);
         let rolls_over = configs.any(|options| csv_options::rolls_over(options, self.observed.ldms));
         let is_csv = PluginLibrary::named(&configured.library).has(PluginProperty::ChecksCsvOptions);
+        let may_pack = selection.is_empty() && is_csv && !self.config.sets_expand_array(configured);
+        // The only shape that is live may be that of another partition, so the size must come from an offered set.
+        let lacks_size = may_pack
+            && live.iter().any(|shape| shape.row_bytes.is_some())
+            && !self.records.row_bytes.contains_key(&table);
+        let own_shapes = if is_uniform && lacks_size {
+            self.offers_for(configured, schema, offered()).shapes()
+        } else {
+            offers.shapes()
+        };
         let family = Family {
             selection,
             keeps_owner: selection.is_empty() && !rolls_over,
-            may_pack: selection.is_empty() && is_csv && !self.config.sets_expand_array(configured),
+            may_pack,
             container: table.strip_suffix(&format!("/{schema}")).unwrap_or(&table),
             schema,
             owner_elsewhere: self.lists.owners_elsewhere.get(name).copied(),
             members,
             live,
             offers: &offers,
+            own_shapes,
             sought,
             names: self.lists.names,
         };

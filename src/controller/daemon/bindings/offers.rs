@@ -25,6 +25,10 @@ pub(super) struct List<'a> {
 }
 
 impl<'a> Offers<'a> {
+    pub(super) fn shapes(&self) -> Vec<Shape> {
+        self.lists.values().flat_map(|list| &list.shapes).copied().collect()
+    }
+
     /// `sets` must be in the order in which the daemon reports them.
     pub(super) fn of(
         sets: impl Iterator<Item = (&'a Name, &'a ObservedProducerSet)>,

@@ -54,17 +54,46 @@ fn nodes_that_all_grow_at_once_leave_the_old_file() {
 }
 
 #[test]
-fn written_option_and_separate_policies_keep_their_files() {
+fn written_option_keeps_the_file() {
     let written = SITE.yaml().replace("path: /data", "path: /data, expand_array: true");
     assert_eq!(containers(&mut with_larger_nodes(&written, &["node-2"])), ["1 2 3 4 5 6: c"]);
+}
 
+const LARGER_PARTITION: [&str; 3] = ["node-4", "node-5", "node-6"];
+const SEPARATE: [&str; 2] = ["1 2 3: a", "4 5 6: b"];
+
+fn with_a_policy_for_each_partition() -> String {
     let policy = |name: &str, number: u32| {
         format!(
             "{name}: {{ daemons: top-1, plugin: store_csv, container: {name}, schema: meminfo, producers: [ agg-{number} ] }}"
         )
     };
-    let separate =
-        SITE.yaml().replace("stores: {", &format!("stores: {{ {}, {} }}\n# {{", policy("a", 1), policy("b", 2)));
-    let mut world = with_larger_nodes(&separate, &["node-4", "node-5", "node-6"]);
-    assert_eq!(containers(&mut world), ["1 2 3: a", "4 5 6: b"]);
+    SITE.yaml().replace("stores: {", &format!("stores: {{ {}, {} }}\n# {{", policy("a", 1), policy("b", 2)))
+}
+
+#[test]
+fn separate_policies_keep_their_files_while_one_partition_reboots() {
+    let mut world = with_larger_nodes(&with_a_policy_for_each_partition(), &LARGER_PARTITION);
+    assert_eq!(containers(&mut world), SEPARATE);
+    LARGER_PARTITION.iter().for_each(|node| world.kill(&name(node)));
+    world.run_for(20 * SECOND_US);
+    LARGER_PARTITION.iter().for_each(|node| world.restart(&name(node)));
+    world.run_for(15 * SECOND_US);
+    assert_eq!(containers(&mut world), SEPARATE);
+}
+
+#[test]
+fn separate_policies_keep_their_files_if_one_partition_boots_late() {
+    let yaml = with_a_policy_for_each_partition();
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&yaml));
+    world.skip_convergence_check();
+    LARGER_PARTITION.iter().for_each(|node| world.kill(&name(node)));
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    for node in LARGER_PARTITION.map(name) {
+        world.install(&node, MORE_CPUS);
+        world.restart(&node);
+    }
+    world.run_for(15 * SECOND_US);
+    assert_eq!(containers(&mut world), SEPARATE);
 }
