@@ -13,7 +13,7 @@ const MAX_OPEN_BYTES: usize = 64 << 10;
 /// After this many times their usual distance, the time between two looks counts as not observed.
 const MAX_LOOK_DISTANCES: u64 = 3;
 
-/// What the leader has seen in one status.
+/// The samplers that one status lists, and the data that each of them lacks.
 #[derive(Debug, Clone, Default)]
 pub struct Look {
     pub at_ms: u64,

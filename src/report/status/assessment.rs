@@ -17,7 +17,7 @@ pub struct Assessment {
     /// The current conditions, the most severe first.
     #[serde(rename = "matters")]
     pub conditions: Vec<Condition>,
-    /// The same conditions with one entry per code.
+    /// A summary of the conditions for each code, in the order of the conditions.
     pub by_code: Vec<CodeSummary>,
     /// The daemons that the first line names as missing.
     #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
