@@ -210,6 +210,7 @@ impl Reconciler {
             is_connected,
             connection_since,
             advertising_since: None,
+            advertised_until: None,
             is_advertised: producer.is_advertised(),
             is_waiting: producer.state == ProducerState::Standby,
             is_idle: false,
@@ -224,6 +225,8 @@ impl Reconciler {
         };
         if view.is_advertising() {
             view.advertising_since = before.and_then(|before| before.advertising_since).or(Some(now));
+        } else if let Some(before) = before {
+            view.advertised_until = if before.is_advertising() { Some(now) } else { before.advertised_until };
         }
         // Updaters add an advertised producer when it appears, so only a newer report of them can show that they have not.
         let may_be_idle = !view.is_advertised || before.is_some_and(|before| before.is_idle);

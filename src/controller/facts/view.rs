@@ -206,6 +206,8 @@ pub(in crate::controller) struct ProducerView {
     pub(in crate::controller) connection_since: Option<MonoTime>,
     /// Since when [`Self::is_advertising`] has held.
     pub(in crate::controller) advertising_since: Option<MonoTime>,
+    /// When [`Self::is_advertising`] has ceased to hold; `None` while it holds, or if it never has.
+    pub(in crate::controller) advertised_until: Option<MonoTime>,
     /// The producer is not configured, but has advertised itself.
     pub(in crate::controller) is_advertised: bool,
     /// The producer has advertised itself, and is waiting to be started.

@@ -7,11 +7,10 @@ use std::time::Duration;
 use super::advertised::Roster;
 use super::handover::begins_with_boost;
 use super::handover_progress::has_missed_gaps;
-use super::presence::Presence;
 use super::state::{GroupState, HandoverKey};
 use super::{overdue_stops, retirement, standbys, surplus_sources};
 use crate::controller::facts::contact::Contact;
-use crate::controller::facts::view::CollectionState;
+use crate::controller::facts::view::{CollectionState, Flow, ProducerView};
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::desired::Assignment;
 use crate::ldmsd::observation::ObservedProducer;
@@ -119,18 +118,23 @@ fn add_owned(
 }
 
 /// Returns whether an owner keeps a dead connection to an advertiser that is down, and would therefore reject it at its
-/// boot ([`crate::ldmsd::operations::advertising`]). A daemon that only hangs stays connected to the other members.
+/// boot ([`crate::ldmsd::operations::advertising`]). The proof is that the other members have lost their connections
+/// since the last sign of life on this one. A daemon that only hangs stays connected to them.
 fn would_reject_advertiser(roster: &Roster, context: PlanContext<'_>, producer: &Name, owner: &Name) -> bool {
-    if !roster.presences.by_producer().get(producer).is_some_and(Presence::has_lost_all_but_one) {
-        return false;
-    }
-    let down = context.source(producer).filter(|daemon| daemon.source.down.is_some());
-    down.zip(context.views.running(owner, producer)).is_some_and(|(daemon, view)| match view.state() {
-        CollectionState::Stuck { is_confirmed } => is_confirmed,
-        // A newer connection shows that the daemon is alive.
-        CollectionState::NoSets | CollectionState::NotReady => view.advertising_since <= daemon.since,
-        _ => false,
-    }) && passive_producer(context, producer, owner).is_some()
+    let presence = roster.presences.by_producer().get(producer).filter(|presence| presence.connected_to.len() == 1);
+    let Some(closed_at) = presence.and_then(|presence| presence.last_closed_at) else { return false };
+    let is_dead = |view: &ProducerView| {
+        let Flow { polled_at, age, .. } = view.flow;
+        let has_later_sample = polled_at.zip(age).is_some_and(|(polled_at, age)| closed_at + age < polled_at);
+        let delivers_nothing = matches!(
+            view.state(),
+            CollectionState::NoSets | CollectionState::NotReady | CollectionState::Stuck { is_confirmed: true }
+        );
+        delivers_nothing && view.connection_since < Some(closed_at) && !has_later_sample
+    };
+    context.views.running(owner, producer).is_some_and(is_dead)
+        && context.source(producer).is_some_and(|daemon| daemon.source.down.is_some())
+        && passive_producer(context, producer, owner).is_some()
 }
 
 /// Returns whether the start of an advertised producer waits, because its daemon is down. The start would give it a timer

@@ -16,6 +16,8 @@ use crate::util::{MonoTime, Name};
 pub(super) struct Presence {
     pub(super) listed_by: Vec<u16>,
     pub(super) connected_to: Arc<BTreeSet<u16>>,
+    /// When the last of the other aggregators has lost its connection.
+    pub(super) last_closed_at: Option<MonoTime>,
     pub(super) is_started: bool,
     /// An aggregator that lists metric sets of the producer.
     pub(super) offered_on: Option<Name>,
@@ -71,11 +73,6 @@ impl Presences {
 }
 
 impl Presence {
-    /// Returns whether only one of the aggregators to which the daemon has advertised itself is still connected.
-    pub(super) fn has_lost_all_but_one(&self) -> bool {
-        self.connected_to.len() == 1 && self.listed_by.len() > 1
-    }
-
     fn read(context: PlanContext<'_>, producer: &Name) -> Option<Presence> {
         let report = |(index, aggregator)| {
             let view = context.views.up(aggregator)?.producers.get(producer).filter(|view| view.is_advertised)?;
@@ -90,6 +87,7 @@ impl Presence {
         Presence {
             listed_by: reports.iter().map(|(index, ..)| *index).collect(),
             connected_to: Arc::new(connected.map(|(index, ..)| *index).collect()),
+            last_closed_at: reports.iter().filter_map(|(.., view)| view.advertised_until).max(),
             is_started: reports.iter().any(|(.., view)| view.is_started),
             offered_on: reports.iter().rfind(|(.., view)| view.offered > 0).map(|(_, name, _)| (*name).clone()),
         }

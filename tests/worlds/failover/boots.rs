@@ -97,6 +97,23 @@ fn aggregator_that_stays_cut_off_after_the_boot_loses_its_rack_and_is_named() {
 }
 
 #[test]
+fn undrained_aggregator_takes_its_own_nodes_and_those_of_a_member_that_is_cut_off() {
+    let (shape, spare) = (Shape { nodes: 6, aggregators: 2, ..MACHINE }, name("agg-2"));
+    let cluster = Samplers::Unmanaged.rewrite(read(&shape.yaml()));
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, cluster);
+    world.begin_samplers(Samplers::Unmanaged);
+    world.skip_convergence_check();
+    shape.settle(&mut world, 13 * SECOND_US);
+    world.drain(&spare);
+    world.run_for(30 * SECOND_US);
+    world.inject(UNPLUGGED, &[name("agg-1")]);
+    world.run_for(10 * SECOND_US);
+    world.undrain(&spare);
+    world.run_for(80 * SECOND_US);
+    assert_eq!(world.samples_missing(world.now_us() - 40 * SECOND_US), [""; 0]);
+}
+
+#[test]
 fn loss_of_a_stopped_updater_is_counted_in_full_although_maestro_reconnects_to_a_node() {
     let (mut world, aggregator) = (started(1, Samplers::Managed), name("agg-1"));
     let (begin_us, out_of_reach) = (world.now_us(), Fault::from(FaultKind::OutOfReach { refuses: true }));
@@ -218,16 +235,37 @@ fn advertiser_that_only_hangs_keeps_its_connection() {
     assert_eq!(sent(&world, begin_us, Verb::PrdcrStop), [].into());
 }
 
-#[test]
-fn advertiser_that_reaches_only_its_aggregator_keeps_its_connection() {
+/// Returns a world in which only the first `count` aggregators reach `node-1`, and maestro does not.
+fn with_secluded_advertiser(count: usize) -> World {
     let (mut world, node) = (started_advertising(1), name("node-1"));
     let begin_us = world.now_us();
     world.inject(FaultKind::OutOfReach { refuses: true }.into(), std::slice::from_ref(&node));
-    for other in &names("agg", MACHINE.aggregators)[1..] {
+    for other in &names("agg", MACHINE.aggregators)[count..] {
         world.inject(CUT, &[other.clone(), node.clone()]);
     }
     world.run_for(90 * SECOND_US);
     assert_eq!(world.samples_missing(begin_us), [""; 0]);
+    world
+}
+
+#[test]
+fn advertiser_that_reaches_only_its_aggregator_keeps_its_connection_in_a_hang() {
+    let mut world = with_secluded_advertiser(1);
+    let begin_us = world.now_us();
+    world.inject(FaultKind::Hanging.into(), &[name("node-1")]);
+    world.run_for(30 * SECOND_US);
+    assert_eq!(sent(&world, begin_us, Verb::PrdcrStop), [].into());
+}
+
+#[test]
+fn advertiser_that_reaches_only_its_substitute_is_taken_over_without_a_restart() {
+    let mut world = with_secluded_advertiser(2);
+    let begin_us = world.now_us();
+    // A slow lookup leaves the producer without ready sets for several plans.
+    world.inject(FaultKind::Hanging.into(), &[name("node-1")]);
+    world.kill(&name("agg-1"));
+    world.run_for(5 * SECOND_US);
+    assert!(sent(&world, begin_us, Verb::PrdcrStop).iter().all(|(daemon, _)| daemon != "agg-2"));
 }
 
 #[test]

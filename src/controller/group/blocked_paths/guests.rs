@@ -17,13 +17,20 @@ pub(super) struct Guests {
 }
 
 impl Guests {
-    pub(super) fn has_room(&self, member: &Name) -> bool {
-        self.counts.get(member).is_none_or(|count| *count < self.limit)
+    pub(super) fn has_room(&self, member: &Name, producer: &Name, state: &GroupState) -> bool {
+        is_home(member, producer, state) || self.counts.get(member).is_none_or(|count| *count < self.limit)
     }
 
-    pub(super) fn add(&mut self, member: &Name) {
-        *self.counts.entry(member.clone()).or_default() += 1;
+    pub(super) fn add(&mut self, member: &Name, producer: &Name, state: &GroupState) {
+        if !is_home(member, producer, state) {
+            *self.counts.entry(member.clone()).or_default() += 1;
+        }
     }
+}
+
+/// A member's own producers are its share, wherever they come from.
+fn is_home(member: &Name, producer: &Name, state: &GroupState) -> bool {
+    state.homes.get(producer) == Some(member)
 }
 
 impl Blockages {
@@ -39,7 +46,7 @@ impl Blockages {
             let member = origin.or(state.homes.get(producer)).filter(is_awaiting).unwrap_or(owner);
             *loads.entry(member).or_default() += 1;
             if member != owner {
-                guests.add(owner);
+                guests.add(owner, producer, state);
             }
         }
         Guests { limit: loads.into_values().max().unwrap_or_default(), ..guests }

@@ -96,8 +96,10 @@ impl Blockages {
                 Err("its failover chooses the next member")
             } else if blockage.has_moves_left(context) {
                 let mut untried = blockage.untried(&witnesses, context, candidates);
-                untried.retain(|each| !blockage.may_be_off(context) || guests.has_room(&each.name));
-                choose(untried).inspect(|to| guests.add(to)).ok_or("no untried member has kept delivering and has room")
+                untried.retain(|each| !blockage.may_be_off(context) || guests.has_room(&each.name, producer, state));
+                choose(untried)
+                    .inspect(|to| guests.add(to, producer, state))
+                    .ok_or("no untried member has kept delivering and has room")
             } else {
                 Err("its search is over")
             };

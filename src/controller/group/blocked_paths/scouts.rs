@@ -188,7 +188,7 @@ impl Blockages {
                     each.hosts(&purpose, witnesses, context).partition(|host| {
                         paths::is_stopping(context, &host.name, producer)
                             || (is_follower && followers >= context.settings.max_handovers)
-                            || (is_guess && !guests.has_room(&host.name))
+                            || (is_guess && !guests.has_room(&host.name, producer, state))
                     });
                 // Each producer visits all members in turn, and the scouts of one sender take different ways.
                 hosts.sort_by_key(|host| {
@@ -199,7 +199,7 @@ impl Blockages {
                 let choose = |host| substitutes.choose(producer, std::iter::once(host), state, context);
                 if let Some(host) = hosts.into_iter().find_map(choose) {
                     followers += usize::from(is_follower);
-                    guests.add(host);
+                    guests.add(host, producer, state);
                     tried_at.insert((sender.clone(), host.clone()), now);
                     each.scouting.visited_at.insert(host.clone(), now);
                     each.move_quietly(host, Place::Visiting { sender, purpose }, state, now);
