@@ -169,7 +169,7 @@ pub(in crate::controller) fn end_of_blockage(
         return None;
     }
     let mut alike: BTreeMap<_, BTreeMap<Name, MonoTime>> = BTreeMap::new();
-    for Interruption { producer, owner, delivered_until, ready_at } in interruptions {
+    for Interruption { producer, owner, delivered_until, ready_at, .. } in interruptions {
         alike.entry((owner, *delivered_until)).or_default().insert(producer.clone(), *ready_at);
     }
     let (mut estimate, mut is_unknown) = (GapEstimate::default(), false);

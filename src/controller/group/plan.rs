@@ -272,6 +272,8 @@ pub(in crate::controller) struct Interruption {
     /// `None` if this maestro instance has not seen the loss begin.
     pub(in crate::controller) delivered_until: Option<MonoTime>,
     pub(in crate::controller) ready_at: MonoTime,
+    /// The end of the probation. A handover can end the blockage earlier.
+    pub(in crate::controller) due_at: MonoTime,
 }
 
 /// The progress of a move, which decides where its metric sets need a boost

@@ -213,7 +213,7 @@ impl Controller {
                     until_fetched = until_fetched.max(Some(wait));
                 }
             }
-            let interruptions = planner.take_interruptions();
+            let interruptions = planner.take_interruptions(now.mono);
             self.state.planners.insert(group.clone(), planner);
             self.record_blocked_paths(&group);
             self.emit(last_delivery::end_of_blockage(&self.state, &group, &interruptions, now));

@@ -138,21 +138,25 @@ fn loss_of_pushes_by_a_blocked_path_is_reported_and_a_restart_is_no_blocked_path
     }
 }
 
+/// Some of the outages end just as the search moves the node, so that a handover overlaps its first samples.
 #[test]
 fn link_outage_of_a_sampler_that_pushes_has_an_estimate() {
     let shape = Shape { interval_us: 20 * SECOND_US, ..SITE };
     let updater = "'node-[1-6]', reconnect: 1s, updaters: [ {";
     let yaml = edited(&shape.yaml(), &[(updater, &format!("{updater} mode: onchange,"))]);
-    let (mut world, node) = (World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&yaml)), [name("node-1")]);
-    shape.settle(&mut world, 2 * shape.interval_us + SECOND_US);
-    world.skip_convergence_check();
-    let begin_us = world.now_us();
-    world.inject(UNPLUGGED, &node);
-    world.run_for(200 * SECOND_US);
-    world.revert(UNPLUGGED, &node);
-    world.run_for(300 * SECOND_US);
-    let reports = world.history.events_of::<BlockedProducersDelivered>();
-    let counted: u64 = reports.filter_map(|(_, event, _)| Some(event.gap.as_ref()?.samples)).sum();
-    let (lost, _) = world.count_missing(begin_us);
-    assert!(counted > 0 && counted.abs_diff(lost) <= 2, "{counted} of {lost} lost samples are counted");
+    run_seeds(&Vec::from_iter((160..176).chain([200])), |outage_s| {
+        let (mut world, node) = (World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&yaml)), [name("node-1")]);
+        shape.settle(&mut world, 2 * shape.interval_us + SECOND_US);
+        world.skip_convergence_check();
+        let begin_us = world.now_us();
+        world.inject(UNPLUGGED, &node);
+        world.run_for(outage_s * SECOND_US);
+        world.revert(UNPLUGGED, &node);
+        world.run_for(300 * SECOND_US);
+        let reports = world.history.events_of::<BlockedProducersDelivered>();
+        let counted: u64 = reports.filter_map(|(_, event, _)| Some(event.gap.as_ref()?.samples)).sum();
+        let (lost, _) = world.count_missing(begin_us);
+        let is_close = counted > 0 && counted.abs_diff(lost) <= 2;
+        Vec::from_iter((!is_close).then(|| format!("{counted} of {lost} lost samples are counted")))
+    });
 }

@@ -228,7 +228,7 @@ impl Blockage {
     }
 }
 
-fn probation(context: PlanContext<'_>) -> Duration {
+pub(super) fn probation(context: PlanContext<'_>) -> Duration {
     PROBATION + 2 * context.intervals().leading_interval()
 }
 

@@ -59,14 +59,15 @@ impl Blockages {
                 known.as_ref().is_some_and(|known| known.peer_state != PeerState::Unknown || !known.failed.is_empty());
             // A daemon without a sign of life is probably off, unless its owner reaches no other either.
             let is_off = !has_history && !path.has_sign_of_life(context) && connected.contains(owner);
-            let loses_nothing = covered.contains(producer) || !paths::may_have_samples(context, producer);
+            let is_covered = covered.contains(producer);
+            let loses_nothing = is_covered || !paths::may_have_samples(context, producer);
             // Scouts search for a daemon that was never seen only for as long as its first owner may be at fault.
             let has_cleared_owner = known.as_ref().is_some_and(|known| {
                 known.peer_state == PeerState::Off && connected.contains(&known.origin) && !known.scouting.is_visiting()
             });
             if ((is_off || has_cleared_owner) && !self.once_connected.contains(producer)) || loses_nothing {
                 if let Some(blockage) = known {
-                    self.end(blockage, state, context);
+                    self.end(blockage, is_covered, state, context);
                 }
                 continue;
             }
@@ -93,7 +94,7 @@ impl Blockages {
             if blockage.record(&path, context) {
                 self.current.insert(producer.clone(), blockage);
             } else {
-                self.end(blockage, state, context);
+                self.end(blockage, false, state, context);
             }
         }
         if self.once_connected.len() > state.owners().len() {
@@ -116,9 +117,9 @@ impl Blockages {
             || self.is_scouting_due(state, context)
     }
 
-    fn end(&mut self, blockage: Blockage, state: &GroupState, context: PlanContext<'_>) {
+    fn end(&mut self, blockage: Blockage, is_covered: bool, state: &GroupState, context: PlanContext<'_>) {
         debug!("the blockage of {} has ended", blockage.producer);
-        self.ended.extend(blockage.into_interruption(state, context));
+        self.ended.extend(blockage.into_interruption(is_covered, state, context));
     }
 
     /// Returns the producers whose fetch has hung on `owner`, and that have yet to be moved.

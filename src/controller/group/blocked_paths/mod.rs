@@ -49,8 +49,8 @@ impl GroupPlanner {
         trials::update(&mut self.state, context) || has_blockages || surplus_sources::need_plan(&self.state, context)
     }
 
-    pub(in crate::controller) fn take_interruptions(&mut self) -> Vec<Interruption> {
-        std::mem::take(&mut self.blockages.ended)
+    pub(in crate::controller) fn take_interruptions(&mut self, now: MonoTime) -> Vec<Interruption> {
+        self.blockages.take_interruptions(&self.state, now)
     }
 
     pub(in crate::controller) fn path_findings(&self, context: PlanContext<'_>) -> Vec<Finding> {
