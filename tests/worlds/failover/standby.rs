@@ -26,14 +26,14 @@ fn converged_with_standby(seed: u64, cluster: Cluster, standby: bool) -> World {
 
 /// Restarts maestro with the given standby setting. No producer may move, and no sample may be lost.
 fn restart_with_standby(world: &mut World, standby: bool) {
-    let (owners, begin_us) = (world.owners(), world.now_us());
+    let (owners, begin_us) = (world.owners_beside_bystanders(), world.now_us());
     let earlier = std::mem::take(&mut world.history.violations);
     world.settings.standby = standby;
     world.start_maestro();
     world.run_for(20 * SECOND_US);
     world.converge(REST_US);
     world.check_advertised_producers();
-    if world.owners() != owners {
+    if world.owners_beside_bystanders() != owners {
         world.violation(Rule::RestartChanges, format!("a producer has moved for standby {standby}"));
     }
     world.violations(Rule::LostWithoutCause, world.lost_samples(begin_us - 5 * SECOND_US));

@@ -3,6 +3,8 @@
 //!
 //! The oracles recognize a bystander's own daemons and plugins by their names, and excuse nothing else.
 
+use std::collections::BTreeMap;
+
 use maestro::config::model::{Cluster, MatchField, Producer, SetMatch, StoragePolicy, Updater, UpdaterMode};
 use maestro::ldmsd::{Attribute, Command};
 use maestro::report::catalog::daemon_settings::CommandRejected;
@@ -195,6 +197,13 @@ impl World {
         for bystander in bystanders {
             self.at(self.now_us() + SECOND_TREE_WORKS_US, SimEvent::Bystander(*bystander));
         }
+    }
+
+    /// The producer of a node that is off may be a scout, which is on another member every few seconds.
+    pub(crate) fn owners_beside_bystanders(&self) -> BTreeMap<(Name, Name), Name> {
+        let mut owners = self.owners();
+        owners.retain(|(group, producer), _| !is_broken(group) && !is_broken(producer));
+        owners
     }
 
     /// Returns whether a producer is a broken bystander, or an aggregator with no other samplers upstream of it.

@@ -134,7 +134,8 @@ impl World {
             let is_calm = self.all_connected()
                 && now_us - moved_us >= self.calm_us()
                 && !self.has_pending_moves()
-                && !self.awaits_slow_tick();
+                && !self.awaits_slow_tick()
+                && !self.has_stopped_boosts();
             // A single duplicate stays in the flow for a whole period.
             let is_late = now_us - begin_us >= rest_us.max(2 * self.flow_period_us());
             if !is_calm && !is_late {
@@ -169,6 +170,14 @@ impl World {
             let phase_us = now_us % updater.interval_us.unsigned_abs();
             now_us - phase_us < acted_us && phase_us < updater.offset_us.unwrap_or(0).unsigned_abs() + 5 * SECOND_US
         })
+    }
+
+    /// On a slow daemon, the deletion of a temporary updater can follow its stop by more than [`CALM_US`].
+    fn has_stopped_boosts(&mut self) -> bool {
+        let members = self.topology.groups.values().flat_map(|group| &group.aggregators);
+        let working: Vec<Name> = members.filter(|member| !is_broken(member)).cloned().collect();
+        let mut updaters = working.iter().flat_map(|aggregator| self.updaters_on(aggregator).into_values());
+        updaters.any(|updater| !updater.running && updater.name.starts_with("boost-"))
     }
 
     /// Returns whether a handover is under way, or an aggregator is waiting out its return delay. The end of that delay
@@ -232,10 +241,7 @@ impl World {
     /// Restarts all instances. The placement must not change, and the instances may resend only settings that daemons
     /// do not report.
     fn restart_all(&mut self) {
-        // The producer of a node that is off may be a scout, which is on another member every few seconds.
-        let is_working = |((group, producer), _): &((Name, Name), Name)| !is_broken(group) && !is_broken(producer);
-        let owners_in = |world: &World| Vec::from_iter(world.owners().into_iter().filter(is_working));
-        let (owners, begin_us) = (owners_in(self), self.now_us());
+        let (owners, begin_us) = (self.owners_beside_bystanders(), self.now_us());
         self.restart_maestro();
         self.run_for(WATCH_US);
         // Daemons do not report whether a sampler plugin is running, and starting a running plugin has no effect.
@@ -250,7 +256,7 @@ impl World {
         let commands = commands.filter(|sent| !((has_slow_sets || has_late_responses) && is_boost(sent)));
         let mut failed: Vec<String> =
             commands.map(|sent| format!("a new maestro sends {}: {}", sent.daemon, sent.command)).collect();
-        if owners_in(self) != owners {
+        if self.owners_beside_bystanders() != owners {
             failed.push("a new maestro sees another placement".into());
         }
         self.violations(Rule::RestartChanges, failed);
