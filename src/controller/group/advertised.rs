@@ -40,6 +40,8 @@ pub(super) struct Roster {
     pub(super) presences: Presences,
     /// The producers that are not in `daemons` yet, and when each was first seen.
     newcomers: BTreeMap<Name, MonoTime>,
+    /// When an aggregator of the group has last begun to listen.
+    listening_since: MonoTime,
     /// The producers whose daemons have got another address since they were identified.
     doubted: NameSet,
     /// The daemons that have left the configuration before their producers were identified.
@@ -50,8 +52,18 @@ pub(super) struct Roster {
 
 impl Roster {
     /// Returns when the next newcomer stops waiting.
-    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
-        self.newcomers.values().min().map(|first_seen| *first_seen + DISCOVERY_TIMEOUT)
+    pub(super) fn next_deadline(&self, now: MonoTime) -> Option<MonoTime> {
+        let deadlines = self.newcomers.values().map(|&first_seen| {
+            let for_producers = first_seen + DISCOVERY_TIMEOUT;
+            if now < for_producers { for_producers } else { self.connections_due_at(first_seen) }
+        });
+        deadlines.min()
+    }
+
+    /// An aggregator that begins to listen during a newcomer's wait gets the same time for its connection. Later ones
+    /// do not, or a long series of starts would hold back the first samples.
+    fn connections_due_at(&self, first_seen: MonoTime) -> MonoTime {
+        self.listening_since.clamp(first_seen, first_seen + DISCOVERY_TIMEOUT) + DISCOVERY_TIMEOUT
     }
 
     /// Removes the new producers that must still wait from `daemons`, and returns them. They join together if possible,
@@ -78,7 +90,9 @@ impl Roster {
         let are_all_there = daemons.len() >= expected.filter(|daemon| context.views.may_be_up(daemon)).count()
             && newcomers.keys().all(is_connected_to_all);
         if are_all_there || newcomers.values().any(has_waited) {
-            newcomers.retain(|producer, first_seen| !is_connected_to_all(producer) && !has_waited(first_seen));
+            newcomers.retain(|producer, first_seen| {
+                !is_connected_to_all(producer) && now < self.connections_due_at(*first_seen)
+            });
         }
         daemons.retain(|producer, _| !newcomers.contains_key(producer));
         newcomers
@@ -132,6 +146,9 @@ impl GroupPlanner {
             Some((producer.clone(), daemon))
         });
         let mut daemons: AdvertisedDaemons = daemons.collect();
+        if let Some(since) = context.up().filter_map(|(_, view)| view.source.listening_since).max() {
+            self.roster.listening_since = context.now.mono - (context.now.wall - since);
+        }
         self.roster.newcomers = self.roster.hold_back_newcomers(&mut daemons, &sightings, context);
         if daemons == self.roster.daemons {
             return false;

@@ -15,6 +15,7 @@ mod readiness;
 pub(crate) mod restarts;
 mod scouts;
 mod single_faults;
+mod staggered_starts;
 mod stalled_updaters;
 pub(crate) mod standby;
 mod trials;

@@ -366,26 +366,3 @@ fn advertised_daemons_are_distributed_fail_over_and_return() {
         world.assert_converges();
     }
 }
-
-#[test]
-fn aggregators_that_start_in_turn_share_the_producers_at_once() {
-    use_variants(&[Variant::Aliased]);
-    let mut world = World::new(1, LdmsVersion::Main, fixture("basic-current"));
-    let aggregators = ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name);
-    for aggregator in &aggregators {
-        world.kill(aggregator);
-    }
-    world.start_maestro();
-    world.run_for(SECOND_US);
-    for aggregator in &aggregators {
-        world.restart(aggregator);
-        world.run_for(SECOND_US / 2);
-    }
-    // One producer moves twice. The moves are slow because the downstream aggregator fetches its sets at a short
-    // interval at first.
-    world.run_for(10 * SECOND_US);
-    world.assert_spread("l1-agg-[1-3]", &[6, 6, 4]);
-    world.run_for(20 * SECOND_US);
-    assert_eq!(world.faults_of_state(), [""; 0]);
-    world.assert_converges();
-}
