@@ -144,7 +144,7 @@ impl ClusterEvent {
     pub(crate) fn with_loss(mut self, gap: Option<Gap>, began_unseen: bool) -> ClusterEvent {
         let Some(gap) = gap else {
             let text =
-                "The number of samples that were lost is unknown, because maestro has not seen when the loss began.";
+                "The number of samples that were lost is unknown, because maestro could not observe the whole gap.";
             return if began_unseen { self.with_uncounted_loss(text) } else { self };
         };
         if !self.advice.is_empty() {

@@ -157,8 +157,25 @@ fn assumed_interval(state: &ClusterState, sampler: &Name, set: SetIdentity<'_>) 
     state.schedule.intervals(group).due(Some(producer), set, None)?.fetch_interval()
 }
 
+/// Returns a member that has fetched metric sets of a producer. During a handover, that may not be its owner.
+fn holder_of<'s>(state: &'s ClusterState, group: &Name, producer: &Name) -> Option<&'s Name> {
+    state.members(group).iter().find(|member| {
+        let mut copies = state.daemons.get(member).into_iter().flat_map(|daemon| daemon.copies().watched(producer));
+        state.daemons.is_up(member) && copies.any(|(_, copy)| copy.is_ready && copy.sampled_at.is_some())
+    })
+}
+
+pub(in crate::controller) fn is_reportable(
+    state: &ClusterState,
+    group: &Name,
+    interruption: &Interruption,
+    now: Now,
+) -> bool {
+    now.mono >= interruption.due_at || holder_of(state, group, &interruption.producer).is_some()
+}
+
 /// Returns the event for producers whose samples pass again, with their loss. The blocked connections have taken their
-/// copies with them, so those of the current owners stand in.
+/// copies with them, so the current ones stand in.
 pub(in crate::controller) fn end_of_blockage(
     state: &ClusterState,
     group: &Name,
@@ -169,17 +186,18 @@ pub(in crate::controller) fn end_of_blockage(
         return None;
     }
     let mut alike: BTreeMap<_, BTreeMap<Name, MonoTime>> = BTreeMap::new();
-    for Interruption { producer, owner, delivered_until, ready_at, .. } in interruptions {
-        alike.entry((owner, *delivered_until)).or_default().insert(producer.clone(), *ready_at);
+    for Interruption { producer, delivered_until, ready_at, .. } in interruptions {
+        let holder = holder_of(state, group, producer);
+        alike.entry((holder, *delivered_until)).or_default().insert(producer.clone(), *ready_at);
     }
     let (mut estimate, mut is_unknown) = (GapEstimate::default(), false);
-    for ((owner, delivered_until), ready_at) in alike {
-        let Some((owner, until)) = state.daemons.get(owner).zip(delivered_until) else {
+    for ((holder, delivered_until), ready_at) in alike {
+        let Some((holder, until)) = holder.and_then(|holder| state.daemons.get(holder)).zip(delivered_until) else {
             is_unknown = true;
             continue;
         };
         let before = LastDelivery { failed_at: now.wall_at(until), delivered_until: None, copies: Arc::default() };
-        before.add_losses(&mut estimate, state, group, &ready_at, owner.copies(), now);
+        before.add_losses(&mut estimate, state, group, &ready_at, holder.copies(), now);
     }
     let producers = interruptions.iter().map(|each| each.producer.clone()).collect();
     let event = ClusterEvent::from(BlockedProducersDelivered { group: group.clone(), producers });

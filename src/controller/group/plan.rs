@@ -268,11 +268,10 @@ pub(in crate::controller) struct CompletedTakeover {
 #[derive(Debug)]
 pub(in crate::controller) struct Interruption {
     pub(in crate::controller) producer: Name,
-    pub(in crate::controller) owner: Name,
     /// `None` if this maestro instance has not seen the loss begin.
     pub(in crate::controller) delivered_until: Option<MonoTime>,
     pub(in crate::controller) ready_at: MonoTime,
-    /// The end of the probation. A handover can end the blockage earlier.
+    /// The report waits at most until this time for a member to fetch the producer's metric sets.
     pub(in crate::controller) due_at: MonoTime,
 }
 

@@ -213,7 +213,8 @@ impl Controller {
                     until_fetched = until_fetched.max(Some(wait));
                 }
             }
-            let interruptions = planner.take_interruptions(now.mono);
+            let interruptions =
+                planner.take_interruptions(|each| last_delivery::is_reportable(&self.state, &group, each, now));
             self.state.planners.insert(group.clone(), planner);
             self.record_blocked_paths(&group);
             self.emit(last_delivery::end_of_blockage(&self.state, &group, &interruptions, now));

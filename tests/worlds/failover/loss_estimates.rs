@@ -1,7 +1,9 @@
 //! The sample loss that is reported after a failure is close to the actual loss.
 
+use maestro::report::catalog::events::failover::BlockedProducersDelivered;
 use maestro::simulation::daemon::LdmsVersion;
 
+use super::blocked_paths::{UNPLUGGED, settled};
 use crate::harness::clusters::fixture;
 use crate::harness::faults::FaultKind;
 use crate::harness::scenarios::{converged_world, name};
@@ -107,4 +109,27 @@ fn aggregator_that_fails_twice_has_both_losses_counted() {
         let [crash, hang] = crash_and_hang(up_s);
         assert!(crash.lost > 0 && crash.is_close() && hang.is_close(), "up for {up_s} s: {crash:?}, {hang:?}");
     }
+}
+
+#[test]
+fn loss_by_a_link_outage_is_counted_although_the_node_shuts_down_just_after_a_handover() {
+    let (mut world, node) = (settled(Variant::Peers), [name("node-1")]);
+    let begin_us = world.now_us();
+    world.inject(UNPLUGGED, &node);
+    world.run_for(20 * SECOND_US);
+    world.revert(UNPLUGGED, &node);
+    world.run_for(8 * SECOND_US);
+    let owner = world.holder_of("agg-[1-3]", "node-1/meminfo");
+    world.drain(&owner);
+    world.run_for(10 * SECOND_US);
+    let (lost, sets) = world.count_missing(begin_us);
+    world.inject(FaultKind::Dead.into(), &node);
+    world.run_for(60 * SECOND_US);
+    let reports = world.history.events_of::<BlockedProducersDelivered>();
+    let counted = reports.filter_map(|(_, event, _)| Some(event.gap.as_ref()?.samples)).sum();
+    let estimate = Estimate { counted, lost, sets };
+    assert!(lost > 0 && estimate.is_close(), "{estimate:?}");
+    world.revert(FaultKind::Dead.into(), &node);
+    world.undrain(&owner);
+    world.assert_converges();
 }

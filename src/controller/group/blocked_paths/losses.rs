@@ -1,33 +1,15 @@
 //! Decides whether a blockage has lost samples that no other report counts.
 
-use std::collections::HashSet;
 use std::time::Duration;
 
 use super::blockage::{Blockage, Phase, probation};
-use super::blockages::Blockages;
 use super::paths::MAX_RETRY_PAUSE;
 use crate::controller::facts::view::DaemonView;
 use crate::controller::group::plan::{Interruption, PlanContext};
 use crate::controller::group::state::GroupState;
-use crate::util::{MonoTime, Name};
 
 /// A shorter blockage is an ordinary restart or failover, whose loss is counted there.
 const MIN_REPORTED_TIME: Duration = Duration::from_secs(10);
-
-impl Blockages {
-    /// Returns the losses that can be estimated now. That needs an owner which has fetched the producer's metric sets.
-    pub(super) fn take_interruptions(&mut self, state: &GroupState, now: MonoTime) -> Vec<Interruption> {
-        let moving: HashSet<&Name> = state.handovers().keys().map(|key| &key.producer).collect();
-        let is_due = |each: &mut Interruption| each.due_at <= now && !moving.contains(&each.producer);
-        let mut due: Vec<Interruption> = self.ended.extract_if(.., is_due).collect();
-        for each in &mut due {
-            if let Some(owner) = state.owners().get(&each.producer) {
-                each.owner = owner.clone();
-            }
-        }
-        due
-    }
-}
 
 impl Blockage {
     /// Returns `None` unless samples are known to have been lost, and pass again. If the producer `is_covered`, they
@@ -53,7 +35,6 @@ impl Blockage {
         };
         ((self.is_serious() || self.is_pushed) && was_running && !is_counted_upstream).then_some(Interruption {
             producer: self.producer,
-            owner: self.owner,
             delivered_until: self.delivered_until,
             ready_at,
             due_at: self.last_blocked_at + probation(context),

@@ -49,8 +49,11 @@ impl GroupPlanner {
         trials::update(&mut self.state, context) || has_blockages || surplus_sources::need_plan(&self.state, context)
     }
 
-    pub(in crate::controller) fn take_interruptions(&mut self, now: MonoTime) -> Vec<Interruption> {
-        self.blockages.take_interruptions(&self.state, now)
+    pub(in crate::controller) fn take_interruptions(
+        &mut self,
+        is_due: impl Fn(&Interruption) -> bool,
+    ) -> Vec<Interruption> {
+        self.blockages.ended.extract_if(.., |each| is_due(each)).collect()
     }
 
     pub(in crate::controller) fn path_findings(&self, context: PlanContext<'_>) -> Vec<Finding> {
