@@ -184,6 +184,9 @@ fn wait_to_begin(
         return Some(Wait::until(Hold::NeighborMoves, until));
     }
     if view.is_some_and(|view| view.state().has_sets()) {
+        if let Some(until) = source_in_doubt_until(context, producer) {
+            return Some(Wait::until(Hold::NeighborMoves, until));
+        }
         // Downstream, both owners' copies would be looked up at the same tick ([`crate::ldmsd::operations::moving`]).
         if context.first_fetch_start(from, producer).is_some() {
             return Some(Wait::open_ended(Hold::FirstFetch));
@@ -222,6 +225,14 @@ fn held_until(state: &GroupState, context: PlanContext<'_>, producer: &Name, fro
     let lookup_deadline =
         returned_at.map(|returned_at| returned_at + READY_TIMEOUT).max(new_until).max(state.reloading_until);
     ready_deadline.max(lookup_deadline).filter(|until| context.now.mono < *until)
+}
+
+/// Returns until when a producer stays, because the aggregator behind it has just been failed over and may only be cut off
+/// from maestro. The new owner would fetch its sets, while the previous one gets the same sets from its partners.
+fn source_in_doubt_until(context: PlanContext<'_>, producer: &Name) -> Option<MonoTime> {
+    let source = context.daemon_of(producer).filter(|daemon| context.site.group_of(daemon).is_some())?;
+    let until = context.views.of(source).filter(|view| view.contact.is_down())?.since? + READY_TIMEOUT;
+    (context.now.mono < until).then_some(until)
 }
 
 /// Ends the handovers from aggregators that are down. Those whose new owner was not ready yet become failovers.

@@ -3,10 +3,11 @@
 use maestro::ldmsd::Verb;
 use maestro::simulation::daemon::LdmsVersion;
 
-use crate::harness::clusters::{TREE, generated, read};
+use crate::harness::clusters::{TREE, generated, read, staggered_fixture};
 use crate::harness::scenarios::{converged_world, name, running, sent};
 use crate::harness::shape::{SHAPE, Shape, names};
 use crate::harness::variants::{Variant, as_written, in_each, use_variants, use_versions};
+use crate::harness::waiting_commands::Progress;
 use crate::harness::world::{SECOND_US, World};
 
 const GROUP: &str = "l1-agg-[1-3]";
@@ -139,4 +140,27 @@ fn collector_of_64_unreachable_aggregators_gets_every_probe_and_order() {
     world.run_for(100 * SECOND_US);
     assert_eq!(world.samples_missing(world.now_us() - 60 * SECOND_US), [""; 0]);
     world.assert_converges();
+}
+
+/// The link to an aggregator that has just failed stays where it is for a moment, which must not hold up a drain for long.
+#[test]
+fn drain_right_after_a_crash_upstream_is_prompt_and_exact() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::V45]);
+    for quarters in 0..8 {
+        let mut world = converged_world(quarters, staggered_fixture("three-levels-current"));
+        let collector = world.holder_of("l2-agg-[1-2]", "sampler-6/meminfo1");
+        let crashed = world.holder_of(GROUP, "sampler-6/meminfo1");
+        world.run_for(quarters * SECOND_US / 4);
+        let begin_us = world.now_us();
+        world.kill(&crashed);
+        world.run_for(SECOND_US / 4);
+        world.drain(&collector);
+        world.run_for(10 * SECOND_US);
+        assert!(matches!(world.poll_drain(&collector), Progress::Succeeds(_)), "after {quarters} quarters");
+        world.run_for(30 * SECOND_US);
+        assert_eq!(world.lost_samples(begin_us + 4 * SECOND_US), [""; 0]);
+        assert_eq!(world.samples_doubled(begin_us + 4 * SECOND_US), [""; 0]);
+        world.skip_convergence_check();
+    }
 }
