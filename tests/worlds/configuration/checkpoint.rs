@@ -425,9 +425,14 @@ const OLD_CHECKPOINTS: [(&str, &str); 3] = [
 fn with_old_checkpoint(cluster: Cluster, checkpoint: &str) -> World {
     let mut world = converged_without_maestro(LdmsVersion::Main, cluster);
     let current = std::mem::take(&mut world.entries);
-    for (key, value) in serde_json::from_str::<BTreeMap<String, serde_json::Value>>(checkpoint).unwrap() {
+    for (key, mut value) in serde_json::from_str::<BTreeMap<String, serde_json::Value>>(checkpoint).unwrap() {
         match *key.split('/').collect::<Vec<&str>>() {
             ["daemons", daemon] => {
+                // This variant adds an option to the store plugin, which the recorded file did not have.
+                if let (Variant::Sets, Some(digest)) = (world.variant, value.pointer_mut("/sent/plugin csv")) {
+                    *digest =
+                        serde_json::to_value(&current.daemons[&name(daemon)]).unwrap()["sent"]["plugin csv"].take();
+                }
                 let mut entry: DaemonEntry = serde_json::from_value(value).unwrap();
                 // The fixture was recorded with another ldmsd process, so use the current PID and configuration
                 // counter.
