@@ -85,6 +85,18 @@ fn true_gaps(world: &World, interval_us: u64, period_us: &Range<u64>) -> BTreeMa
     gaps
 }
 
+/// Returns for how many seconds of a period the top level has lacked the worst set of a node that no policy stores.
+fn unstored_gap_s(world: &World, node: &Name, period_us: &Range<u64>) -> f64 {
+    let mut missing_us: BTreeMap<&str, u64> = BTreeMap::new();
+    for (route, gap) in world.gaps(period_us.start) {
+        if route.storing_groups == 0 && route.set.split('/').next() == Some(node.as_str()) {
+            let (from_us, until_us) = gap.between_us;
+            *missing_us.entry(&route.set).or_default() += until_us.min(period_us.end).saturating_sub(from_us);
+        }
+    }
+    missing_us.into_values().max().unwrap_or(0) as f64 / 1e6
+}
+
 fn draw(seed: u64) -> Timeline {
     let mut draft = Draft::usual(seed);
     draft.begin_after(20);
@@ -140,7 +152,7 @@ fn disagreements(seed: u64) -> Vec<String> {
         for gap in gaps.iter().cloned().chain(std::iter::once(period_us.end..period_us.end)) {
             // Each end of a stretch with rows borders on a gap.
             let (_, missing_s) = keeper.reported_s(&world, &node, &(after_us..gap.start));
-            if missing_s > 2.0 * bound_s {
+            if missing_s > 2.0 * bound_s + unstored_gap_s(&world, &node, &(after_us..gap.start)) {
                 failures.push(format!(
                     "{node}: {missing_s} s are reported as missing after {}",
                     World::seconds_at(after_us)
