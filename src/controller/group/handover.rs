@@ -184,8 +184,9 @@ fn wait_to_begin(
         return Some(Wait::until(Hold::NeighborMoves, until));
     }
     if view.is_some_and(|view| view.state().has_sets()) {
-        if let Some(until) = source_in_doubt_until(context, producer) {
-            return Some(Wait::until(Hold::NeighborMoves, until));
+        // A flapping aggregator would hold up a drain without limit.
+        if let Some(until) = source_in_doubt_until(context, producer).filter(|_| !context.drains.is_drained(from)) {
+            return Some(Wait::until(Hold::Disconnection, until));
         }
         // Downstream, both owners' copies would be looked up at the same tick ([`crate::ldmsd::operations::moving`]).
         if context.first_fetch_start(from, producer).is_some() {

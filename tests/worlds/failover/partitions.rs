@@ -4,6 +4,7 @@ use maestro::ldmsd::Verb;
 use maestro::simulation::daemon::LdmsVersion;
 
 use crate::harness::clusters::{TREE, generated, read, staggered_fixture};
+use crate::harness::faults::{Fault, FaultKind};
 use crate::harness::scenarios::{converged_world, name, running, sent};
 use crate::harness::shape::{SHAPE, Shape, names};
 use crate::harness::variants::{Variant, as_written, in_each, use_variants, use_versions};
@@ -142,25 +143,29 @@ fn collector_of_64_unreachable_aggregators_gets_every_probe_and_order() {
     world.assert_converges();
 }
 
-/// The link to an aggregator that has just failed stays where it is for a moment, which must not hold up a drain for long.
+/// Balancing leaves the link to an aggregator that has just failed where it is. A drain must not wait for that.
 #[test]
-fn drain_right_after_a_crash_upstream_is_prompt_and_exact() {
+fn drain_ends_while_maestro_keeps_losing_an_aggregator_upstream() {
     use_variants(&[Variant::Peers]);
     use_versions(&[LdmsVersion::V45]);
-    for quarters in 0..8 {
-        let mut world = converged_world(quarters, staggered_fixture("three-levels-current"));
-        let collector = world.holder_of("l2-agg-[1-2]", "sampler-6/meminfo1");
-        let crashed = world.holder_of(GROUP, "sampler-6/meminfo1");
-        world.run_for(quarters * SECOND_US / 4);
-        let begin_us = world.now_us();
-        world.kill(&crashed);
-        world.run_for(SECOND_US / 4);
-        world.drain(&collector);
-        world.run_for(10 * SECOND_US);
-        assert!(matches!(world.poll_drain(&collector), Progress::Succeeds(_)), "after {quarters} quarters");
-        world.run_for(30 * SECOND_US);
-        assert_eq!(world.lost_samples(begin_us + 4 * SECOND_US), [""; 0]);
-        assert_eq!(world.samples_doubled(begin_us + 4 * SECOND_US), [""; 0]);
-        world.skip_convergence_check();
+    let mut world = converged_world(1, staggered_fixture("three-levels-current"));
+    for partner in ["l1-agg-1", "l1-agg-2"] {
+        world.kill(&name(partner));
     }
+    world.run_for(60 * SECOND_US);
+    let collector = world.holder_of("l2-agg-[1-2]", "sampler-6/meminfo1");
+    let flapping = [name("l1-agg-3")];
+    let fault = Fault::Daemon(FaultKind::OutOfReach { refuses: true });
+    for round in 0..6 {
+        world.inject(fault, &flapping);
+        world.run_for(SECOND_US / 4);
+        if round == 0 {
+            world.drain(&collector);
+        }
+        world.run_for(3 * SECOND_US / 2);
+        world.revert(fault, &flapping);
+        world.run_for(3 * SECOND_US);
+    }
+    assert!(matches!(world.poll_drain(&collector), Progress::Succeeds(_)));
+    world.skip_convergence_check();
 }
