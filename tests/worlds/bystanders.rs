@@ -12,7 +12,7 @@ use crate::harness::clusters::{Layout, read};
 use crate::harness::scenarios::name;
 use crate::harness::shape::{SHAPE, Shape, names};
 use crate::harness::timeline::Timeline;
-use crate::harness::variants::{Variant, as_written, use_variants};
+use crate::harness::variants::{Variant, as_written, in_each, use_variants};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 const SLOW_UPDATER: Bystander = Bystander::SlowPlugin { interval_s: 300, has_updater: true };
@@ -62,15 +62,17 @@ fn second_hang_loses_nothing_beside_a_slow_updater() {
 
 #[test]
 fn outage_is_counted_by_the_interval_of_each_set() {
-    use_variants(&[Variant::Peers]);
-    let mut world = settled(Shape { tops: 1, ..TWO_STORES }, &[SLOW_UPDATER]);
-    let begin_us = world.now_us();
-    world.kill(&name("top-1"));
-    world.run_for(90 * SECOND_US);
-    world.restart(&name("top-1"));
-    world.run_for(40 * SECOND_US);
-    assert_eq!([world.count_missing(begin_us).0, reported_loss(&world)], [48; 2]);
-    world.assert_converges();
+    // Advertisers connect one after the other, so some wait for the next batch of temporary updaters.
+    in_each(&[Variant::Peers, Variant::Aliased], || {
+        let mut world = settled(Shape { tops: 1, ..TWO_STORES }, &[SLOW_UPDATER]);
+        let begin_us = world.now_us();
+        world.kill(&name("top-1"));
+        world.run_for(90 * SECOND_US);
+        world.restart(&name("top-1"));
+        world.run_for(40 * SECOND_US);
+        assert_eq!([world.count_missing(begin_us).0, reported_loss(&world)], [48; 2]);
+        world.assert_converges();
+    });
 }
 
 #[test]

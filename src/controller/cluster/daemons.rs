@@ -162,6 +162,10 @@ impl DaemonViews for Daemons {
         self.get(aggregator).filter(|aggregator| aggregator.is_up()).map(Reconciler::boosts)
     }
 
+    fn awaits_batch(&self, aggregator: &Name, producer: &Name) -> bool {
+        self.get(aggregator).is_some_and(|aggregator| aggregator.awaits_batch(producer))
+    }
+
     fn has_ignored_start(&self, aggregator: &Name) -> bool {
         self.get(aggregator).is_some_and(Reconciler::has_ignored_start)
     }

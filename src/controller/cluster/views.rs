@@ -35,6 +35,9 @@ pub(in crate::controller) trait DaemonViews {
     /// Returns the temporary updaters of an aggregator of this maestro instance, if it is up.
     fn boosts(&self, aggregator: &Name) -> Option<&Boosts>;
 
+    /// Returns whether the sets of a producer are to get a temporary updater with an aggregator's next batch.
+    fn awaits_batch(&self, aggregator: &Name, producer: &Name) -> bool;
+
     /// Returns whether a daemon responds. One without a view counts as gone, so that nothing waits for it.
     fn contact(&self, daemon: &Name) -> &Contact {
         self.of(daemon).map_or(&Contact::Gone, |view| &view.contact)

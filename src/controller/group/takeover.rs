@@ -282,8 +282,9 @@ impl Takeover {
 
     /// Returns when the sets of a producer became ready on its owner, plus their wait for a regular tick.
     fn ready_at(&self, context: PlanContext<'_>, owner: &Name, producer: &Name, view: &ProducerView) -> MonoTime {
-        let is_boosted =
-            view.boosted_until > Some(self.failed_at) || context.first_fetch_start(owner, producer).is_some();
+        let is_boosted = view.boosted_until > Some(self.failed_at)
+            || context.first_fetch_start(owner, producer).is_some()
+            || context.views.awaits_batch(owner, producer);
         if let Some(resumed_at) = self.resumed_at(context).filter(|_| *owner == self.aggregator) {
             // A process that has stood still catches up with its ticks at once.
             resumed_at - SETTLING_TIME
