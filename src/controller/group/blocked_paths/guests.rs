@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use super::blockages::Blockages;
 use super::paths;
-use crate::controller::group::failed_moves::detours::Detour;
 use crate::controller::group::plan::PlanContext;
 use crate::controller::group::state::GroupState;
 use crate::util::Name;
@@ -36,7 +35,8 @@ fn is_home(member: &Name, producer: &Name, state: &GroupState) -> bool {
 impl Blockages {
     pub(super) fn guests(&self, state: &GroupState, context: PlanContext<'_>) -> Guests {
         let is_awaiting = |home: &&Name| {
-            let is_at_fault = state.failed.detours.of(home).is_some_and(Detour::is_proven);
+            let detour = state.failed.detours.of(home);
+            let is_at_fault = detour.is_some_and(|detour| detour.is_proven() || paths::is_isolated(context, home));
             paths::is_responsive(context, home) && !context.drains.is_drained(home) && !is_at_fault
         };
         let mut guests = Guests { counts: BTreeMap::new(), limit: 0 };

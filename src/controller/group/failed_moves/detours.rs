@@ -71,7 +71,8 @@ impl Detours {
         }
     }
 
-    /// Like [`Self::add`], for a daemon that may have booted just in time for its substitute. The trial is due at once.
+    /// Like [`Self::add`], for a daemon that may have booted just in time for its substitute. The trial is due at once,
+    /// except after a relapse, because each outage of a flapping link would cost samples.
     pub(in crate::controller::group) fn add_unproven(
         &mut self,
         aggregator: &Name,
@@ -83,7 +84,8 @@ impl Detours {
         if !detour.peers.contains_key(producer) {
             detour.unproven.insert(producer.clone());
         }
-        self.add(aggregator, producer, peer, now);
+        let is_relapse = self.ended_at.contains_key(aggregator);
+        self.add(aggregator, producer, peer, if is_relapse { now + RETRY_PAUSE } else { now });
     }
 
     /// Records a handover to an aggregator that has failed. Returns whether a blocked path explains that.

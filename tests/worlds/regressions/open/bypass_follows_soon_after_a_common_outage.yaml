@@ -6,6 +6,7 @@
 # pairs: agg-data+fabric.during/sets agg-data+fabric.during/undescribed agg-data+fabric.during/unmanaged
 # pairs: agg-data+fabric.together/advertise agg-data+fabric.together/aliased agg-data+fabric.together/peers
 # pairs: agg-data+fabric.together/sets agg-data+fabric.together/undescribed agg-data+fabric.together/unmanaged
+# pairs: no-route-to-stores+fabric.together/peers no-route-to-stores+fabric.together/undescribed
 # pairs: agg-to-nodes+fabric.during/advertise agg-to-nodes+fabric.during/aliased agg-to-nodes+fabric.during/peers
 # pairs: agg-to-nodes+fabric.during/sets agg-to-nodes+fabric.during/undescribed agg-to-nodes+fabric.during/unmanaged
 # pairs: agg-to-nodes+fabric.together/advertise agg-to-nodes+fabric.together/aliased agg-to-nodes+fabric.together/peers
