@@ -2,6 +2,7 @@
 # more rows, and is stopped on the owner just as that has connected too. No aggregator is blamed.
 # breaks: NeedlessStop
 # pairs: agg-drained+node-link healthy+node-link.together/advertise healthy+node-link.together/aliased
+# pairs: healthy+node-link.repeated/aliased
 judge: pair
 cluster:
   Shape:
