@@ -28,7 +28,7 @@ libc=2.28
 target=$(uname -m)-unknown-linux-gnu
 zig=$PWD/target/zig
 need pip3 python3-pip
-[ -d "$zig" ] || pip3 install -qq --only-binary :all: --target "$zig" cargo-zigbuild==0.24.0 ziglang==0.17.0
+[ -d "$zig" ] || pip3 install -qq --only-binary :all: --target "$zig" cargo-zigbuild==0.25.1 ziglang==0.17.1
 PYTHONPATH=$zig PATH=$zig/bin:$PATH cargo zigbuild --profile dist --locked --bins --target "$target.$libc"
 
 # Stage the files in the layout in which they are installed.

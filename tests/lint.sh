@@ -12,11 +12,10 @@ tools=$repository/target/lint
 . "$repository/tests/prerequisites.sh"
 cd "${1:-$repository}"
 
-RUFF=(ruff==0.17.8)
+RUFF=(ruff==0.17.9)
 MYPY=(mypy==2.5.0 ast_serialize==0.13.1 librt==0.17.0 mypy_extensions==1.2.0 pathspec==1.1.1 typing_extensions==4.16.0)
-# These major versions run on Node.js 18, which Debian 12 has.
-ESLINT=(eslint@9.39.5 @eslint/js@9.39.5 globals@17.15.1)
-TYPESCRIPT=(typescript@5.9.3 @types/node@18.19.130)
+ESLINT=(eslint@10.17.0 @eslint/js@10.0.1 globals@17.16.0)
+TYPESCRIPT=(typescript@7.1.2 @types/node@26.6.13)
 
 # Sets `language` from the extension or the shebang of file $1, or to nothing.
 detect_language() {
@@ -51,7 +50,8 @@ install_tool() {
         need pip3 python3-pip
         pip3 install -qq --only-binary :all: --target "$directory" "$@"
     else
-        need npm npm
+        want_node
+        provide
         npm install --prefix "$directory" --loglevel error --no-audit --no-fund --ignore-scripts --save-exact "$@"
     fi
     echo "$*" > "$directory/versions"
@@ -113,7 +113,7 @@ END
 run_tsc() (
     cd "$tools/typescript/sources" || exit
     ../node_modules/.bin/tsc --allowJs --checkJs --strict --noEmit --skipLibCheck --types node --jsx preserve \
-        --target es2022 --module preserve --moduleDetection force "$@"
+        --target esnext --module preserve --moduleDetection force "$@"
 )
 
 declare -A exempt=()

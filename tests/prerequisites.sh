@@ -27,6 +27,16 @@ want_rust() {
     fi
 }
 
+# Only the linters of the web UI run on Node.js.
+want_node() {
+    local required=26 found
+    found=$(node --version 2>/dev/null) || found=v0
+    found=${found#v}
+    if ((${found%%.*} < required)) || ! command -v npm >/dev/null; then
+        lacking+=("Node.js $required or newer, with npm (https://nodejs.org)")
+    fi
+}
+
 want_rust_linters() {
     cargo fmt --version &>/dev/null || lacking+=("rustfmt (rustup component add rustfmt)")
     cargo clippy --version &>/dev/null || lacking+=("Clippy (rustup component add clippy)")

@@ -107,7 +107,7 @@ if $all; then
     want_rust_linters
     want chromium chromium
     want fish fish
-    want npm npm
+    want_node
     want pip3 python3-pip
     want promtool prometheus
     want shellcheck shellcheck

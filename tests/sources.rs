@@ -1,8 +1,6 @@
 //! Checks the structure of the source code. Modules are layered and have no import cycles, so they can be read in
 //! dependency order.
 
-#![expect(clippy::unwrap_used, reason = "what fails in a test fails the test")]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 

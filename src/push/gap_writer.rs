@@ -18,7 +18,7 @@ const MINUTES_PER_HOUR: usize = 60;
 /// Never returns.
 pub(super) async fn run(record: Arc<GapRecord>) {
     let mut unsaved_minutes = 0;
-    for minute in 0_usize.. {
+    for minute in (0..MINUTES_PER_HOUR).cycle() {
         sleep(Duration::from_mins(1)).await;
         unsaved_minutes += 1;
         let (has_news, is_leader) = {
@@ -26,7 +26,7 @@ pub(super) async fn run(record: Arc<GapRecord>) {
             (journal.has_news(), journal.is_observing())
         };
         // This comes first, because it may make room for the new pages.
-        if is_leader && minute % MINUTES_PER_HOUR == 0 {
+        if is_leader && minute == 0 {
             log_failure(record.delete_expired(now_ms()).await);
         }
         let bytes: usize = record.journal().pages().values().map(String::len).sum();

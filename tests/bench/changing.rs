@@ -5,8 +5,6 @@
 //! 10,000 samplers require `ulimit -n 12000`. As a test, the benchmark uses a small cluster and checks that the change
 //! reaches every sampler and affects no other plugin.
 
-#![expect(clippy::unwrap_used, reason = "what fails in a benchmark fails the benchmark")]
-
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::{Command, Stdio};

@@ -2,8 +2,6 @@
 //!
 //! `cargo bench --bench generate` uses 30,000 samplers. As a smoke test, the benchmark uses 100.
 
-#![expect(clippy::unwrap_used, reason = "what fails here fails the run")]
-
 use std::time::Instant;
 
 use maestro::cli::commands::{self, Selection};

@@ -3,8 +3,6 @@
 //!
 //! As a test, the benchmark uses a small cluster and checks that a load writes only the keys that changed.
 
-#![expect(clippy::unwrap_used, reason = "what fails in a benchmark fails the benchmark")]
-
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};

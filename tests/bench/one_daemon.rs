@@ -8,8 +8,6 @@
 //! `--against` may be repeated, and also takes another build of `maestro_ctrl`. The cluster has 30,000 samplers. As a
 //! smoke test, the benchmark uses 100.
 
-#![expect(clippy::unwrap_used, reason = "what fails here fails the run")]
-
 use std::process::{Command, Stdio};
 use std::time::Instant;
 use std::{env, fs};

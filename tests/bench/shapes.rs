@@ -3,8 +3,6 @@
 //!
 //! As a test, the benchmark only runs each command on a small site.
 
-#![expect(clippy::unwrap_used, reason = "what fails in a benchmark fails the benchmark")]
-
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Instant;

@@ -9,8 +9,6 @@
 //! request, which do not depend on the machine. The mock daemon responds without parsing requests, so that only the
 //! client is measured. `--daemon PORT` queries a real or simulated daemon instead.
 
-#![expect(clippy::expect_used, reason = "a measurement that cannot go on shall fail")]
-
 use std::hint::black_box;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};

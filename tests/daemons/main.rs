@@ -9,8 +9,6 @@
 //! - `request`: the `ldmsd_request` program.
 //! - `local`: supervision of local daemons, with a script standing in for ldmsd.
 
-#![expect(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on shall fail")]
-
 mod client;
 mod local;
 mod munge;

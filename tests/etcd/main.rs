@@ -5,8 +5,6 @@
 //! - `access`: TLS and authentication.
 //! - `instances`: coordination of several maestro instances.
 
-#![expect(clippy::unwrap_used, clippy::expect_used, reason = "what fails in a test fails the test")]
-
 mod access;
 mod history;
 mod instances;

@@ -11,8 +11,6 @@
 //! - `yaml_round_trip` and `etcd_layout`: round trips of a cluster through YAML and through etcd keys.
 //! - `fuzzed`: robustness against corrupt files and messages.
 
-#![expect(clippy::unwrap_used, clippy::expect_used, reason = "what fails in a test fails the test")]
-
 mod diagnostics;
 mod etcd_layout;
 mod fuzzed;

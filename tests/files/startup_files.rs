@@ -296,7 +296,7 @@ fn commands_are_never_duplicated_since_that_stops_the_daemon() {
         let cluster = reference(&case);
         let all = StartupFiles::of(&std::sync::Arc::new(cluster.clone()));
         for daemon in cluster.daemons.keys() {
-            let text = all.file(daemon).unwrap().to_string();
+            let text = all.file(daemon).unwrap();
             let mut seen = BTreeSet::new();
             let repeated: Vec<&str> = commands(&text).filter(|line| !seen.insert(*line)).collect();
             assert!(repeated.is_empty(), "{daemon}: {repeated:?}");

@@ -1,7 +1,5 @@
 //! Tests the README and the guide: their commands run, their links resolve, and their quoted messages exist.
 
-#![expect(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on shall fail")]
-
 mod commands;
 mod facts;
 mod links;

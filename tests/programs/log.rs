@@ -94,7 +94,7 @@ fn task_panic_is_logged_with_its_location_and_ends_the_process() {
 }
 
 fn run_panicking_daemon() {
-    run_daemon(Logging { level: LogLevel::Info, format: LogFormat::Text }, None, || {
+    let _never_returned = run_daemon(Logging { level: LogLevel::Info, format: LogFormat::Text }, None, || {
         tokio::runtime::Runtime::new()?.block_on(async {
             tracing::info!(target: "maestro", "started");
             tokio::spawn(async { panic!("the answer is {}", 42) });

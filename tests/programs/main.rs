@@ -1,7 +1,5 @@
 //! The programs as an operator runs them: real processes, a real etcd, and a simulated cluster on loopback.
 
-#![expect(clippy::unwrap_used, clippy::expect_used, reason = "what fails in a test fails the test")]
-
 mod any_arguments;
 mod closed_pipes;
 mod cluster_selection;

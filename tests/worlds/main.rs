@@ -3,7 +3,6 @@
 //!
 //! - `MAESTRO_SIMULATION_SEEDS=5000 cargo test --profile long-run --test worlds random` runs more seeds.
 //! - `MAESTRO_SIMULATION_SEED=42 MAESTRO_SIMULATION_TRACE=1` runs one seed and prints a trace.
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on shall fail")]
 
 mod balancing;
 mod busy;

@@ -16,8 +16,6 @@
 //!
 //! As a smoke test, the benchmark uses a small cluster.
 
-#![expect(clippy::unwrap_used, clippy::expect_used, reason = "what fails in a benchmark fails the benchmark")]
-
 mod cluster;
 mod starts;
 mod steps;

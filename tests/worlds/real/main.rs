@@ -11,7 +11,6 @@
 //! | `player`, `clock` | Inject the faults of one timeline on time |
 //! | `site` | The hosts, networks and processes |
 //! | `rows`, `alarms`, `recovery` | Read and judge what has happened |
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on shall fail")]
 
 mod alarms;
 mod alternatives;
