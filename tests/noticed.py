@@ -143,6 +143,8 @@ def noticing(programs, change, tests):
         # Worlds compute, and several changes are tried at once; the others wait for processes.
         command = ["nice", programs[target], *arguments, f"--test-threads={1 if target == 'worlds' else 8}"]
         env = {**os.environ, "MAESTRO_CHANGE": change, "PROPTEST_RNG_SEED": "1", "MAESTRO_SIMULATION_NO_COSTS": "1"}
+        # Tests find the examples beside the programs, which cargo would name.
+        env["CARGO_BIN_EXE_maestro"] = str(COPY.parent / "build/debug/maestro")
         test = subprocess.Popen(
             command, cwd=COPY, env=env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, start_new_session=True
         )

@@ -2,9 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-/// Returns the path of an example binary. The calling test or benchmark is in `target/debug/deps`, and the examples are
-/// in `target/debug/examples`.
+/// Returns the path of an example binary, for an integration test or a benchmark that cargo runs.
 pub fn example(name: &str) -> PathBuf {
-    let own = std::env::current_exe().expect("a running program has a path");
-    own.parent().and_then(Path::parent).expect("cargo's directory").join("examples").join(name)
+    let program = std::env::var_os("CARGO_BIN_EXE_maestro").expect("cargo names the programs for a test");
+    Path::new(&program).with_file_name("examples").join(name)
 }
