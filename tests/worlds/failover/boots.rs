@@ -97,6 +97,35 @@ fn aggregator_that_stays_cut_off_after_the_boot_loses_its_rack_and_is_named() {
 }
 
 #[test]
+fn aggregator_whose_link_fails_again_and_again_keeps_its_rack_away() {
+    let (mut world, aggregator) = (started(1, Samplers::Unmanaged), [name("agg-1")]);
+    let outage = |world: &mut World| {
+        world.inject(UNPLUGGED, &aggregator);
+        world.run_for(30 * SECOND_US);
+        world.revert(UNPLUGGED, &aggregator);
+        world.run_for(50 * SECOND_US);
+    };
+    outage(&mut world);
+    outage(&mut world);
+    let begin_us = world.now_us();
+    outage(&mut world);
+    assert_eq!(world.samples_missing(begin_us), [""; 0]);
+}
+
+#[test]
+fn aggregator_that_loses_only_its_rack_a_second_time_is_named() {
+    let mut world = started(1, Samplers::Unmanaged);
+    let cut = [vec![name("agg-1")], names("node", MACHINE.nodes)].concat();
+    world.inject(CUT, &cut);
+    world.run_for(40 * SECOND_US);
+    world.revert(CUT, &cut);
+    world.run_for(60 * SECOND_US);
+    world.inject(CUT, &cut);
+    world.run_for(150 * SECOND_US);
+    assert!(matches!(&warnings(&mut world)[..], [only] if only.starts_with("agg-1 ")));
+}
+
+#[test]
 fn undrained_aggregator_takes_its_own_nodes_and_those_of_a_member_that_is_cut_off() {
     let (shape, spare) = (Shape { nodes: 6, aggregators: 2, ..MACHINE }, name("agg-2"));
     let cluster = Samplers::Unmanaged.rewrite(read(&shape.yaml()));

@@ -11,8 +11,15 @@ use crate::util::{MonoTime, Name};
 pub(in crate::controller::group) struct Detours {
     /// The detour around each aggregator that has one.
     current: BTreeMap<Name, Detour>,
-    /// The aggregators whose previous detour has ended less than [`RETRY_PAUSE`] ago, and when it did.
-    ended_at: BTreeMap<Name, MonoTime>,
+    /// The aggregators whose previous detour has ended less than [`RETRY_PAUSE`] ago.
+    ended: BTreeMap<Name, Ended>,
+}
+
+#[derive(Debug)]
+struct Ended {
+    at: MonoTime,
+    /// The downstream level could not connect either, so the fault was the aggregator's own.
+    was_isolated: bool,
 }
 
 #[derive(Debug, Default)]
@@ -71,8 +78,10 @@ impl Detours {
         }
     }
 
-    /// Like [`Self::add`], for a daemon that may have booted just in time for its substitute. The trial is due at once,
-    /// except after a relapse, because each outage of a flapping link would cost samples.
+    /// Like [`Self::add`], for a daemon that may have booted just in time for its substitute. The trial is due at once.
+    ///
+    /// An aggregator that has recently been isolated gets no such benefit, because each outage of a flapping link would
+    /// cost samples.
     pub(in crate::controller::group) fn add_unproven(
         &mut self,
         aggregator: &Name,
@@ -80,12 +89,14 @@ impl Detours {
         peer: &Name,
         now: MonoTime,
     ) {
+        if self.ended.get(aggregator).is_some_and(|ended| ended.was_isolated) {
+            return self.add(aggregator, producer, peer, now + RETRY_PAUSE);
+        }
         let detour = self.current.entry(aggregator.clone()).or_default();
         if !detour.peers.contains_key(producer) {
             detour.unproven.insert(producer.clone());
         }
-        let is_relapse = self.ended_at.contains_key(aggregator);
-        self.add(aggregator, producer, peer, if is_relapse { now + RETRY_PAUSE } else { now });
+        self.add(aggregator, producer, peer, now);
     }
 
     /// Records a handover to an aggregator that has failed. Returns whether a blocked path explains that.
@@ -132,12 +143,13 @@ impl Detours {
         now: MonoTime,
         keep: impl Fn(&Name, &Name, &Name, MonoTime) -> bool,
     ) {
-        self.ended_at.retain(|_, time| now < *time + RETRY_PAUSE);
+        self.ended.retain(|_, ended| now < ended.at + RETRY_PAUSE);
         self.current.retain(|aggregator, detour| {
             detour.peers.retain(|producer, peer| keep(aggregator, producer, peer, detour.trial_at));
             detour.unproven.retain(|producer| detour.peers.contains_key(producer));
             if detour.peers.is_empty() {
-                self.ended_at.insert(aggregator.clone(), now);
+                let was_isolated = matches!(detour.downstream, Downstream::Isolated | Downstream::Restored);
+                self.ended.insert(aggregator.clone(), Ended { at: now, was_isolated });
             }
             !detour.peers.is_empty()
         });
@@ -157,7 +169,7 @@ impl Detours {
                     .is_some_and(|view| view.is_connected)
             {
                 detour.downstream = Downstream::Restored;
-                if !self.ended_at.contains_key(aggregator) {
+                if !self.ended.contains_key(aggregator) {
                     (detour.trial_at, is_due) = (context.now.mono, true);
                 }
             }
