@@ -187,6 +187,8 @@ on_the_machine() {
     for page in maestro maestro_ctrl maestro.yaml; do man "$page" | sed -n 1,4p; done
 
     check_upgrade
+    # The upgrade step of 0.10.0, whose example lacks `default_auth: none`.
+    if [ -e /trial/from-previous ]; then cp /etc/maestro/small.yaml /etc/maestro/maestro.yaml; fi
     check_parser_link
     check_licenses_and_manual
     check_killed_ldmsd
