@@ -1,5 +1,6 @@
 # The store's earlier attempt to connect still hangs, and the restarted maestro begins no blockage without a started
 # producer. The first level waits until that attempt has ended, after two minutes.
+# With a few latencies, such as 78399187, the status is also OK for some seconds while the other store begins to connect.
 # breaks: RowsStayMissing
 judge: pair
 cluster:
