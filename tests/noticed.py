@@ -37,7 +37,6 @@ FUNCTIONS = [
     ("a lost aggregator is found out by the level above", "src/controller/failure_detector/evidence.rs", "evidence", "None", WORLDS),
     ("a busy aggregator is not down", "src/controller/failover/patience.rs", "excused_until", "self.since", WORLDS),
     ("dead connections are renewed", "src/controller/repairs/connection_repair.rs", "diagnose", "Liveness::Cleared", WORLDS),
-    ("deletions spare daemons that lose count", "src/controller/repairs/deletion_guard.rs", "refcount_loss", "None", WORLDS),
     ("who fails again and again rests", "src/controller/repairs/crash_loops.rs", "on_down", "", WORLDS),
     ("who cannot store does not collect", "src/controller/failover/store_failover.rs", "poll", "None", WORLDS),
     ("stops fall far from ticks", "src/controller/facts/update_schedule.rs", "until_best_handover", "Duration::ZERO", WORLDS),

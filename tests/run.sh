@@ -176,7 +176,7 @@ else
 fi
 # All ignored tests except those above, and three that are run manually.
 run_tests --lib $(targets_except test 'worlds|real') -- --ignored \
-    --skip={lint::python,real,ldmsd_yaml_parser,other_users,lease_clock,record_transcripts,record_stored_state}
+    --skip={lint::python,real,ldmsd_yaml_parser,other_users,lease_clock,record_{transcripts,responses,stored_state},installed_ldms}
 check env RUSTDOCFLAGS="-D warnings" cargo doc --no-deps --locked --document-private-items
 # tests/long_run.sh runs the scale benchmark, which needs an optimized build.
 run_tests $(targets_except bench scale) --example '*'

@@ -172,7 +172,8 @@ impl Run<'_> {
             Trial::StoreUnconfigured if self.facts.library.contains("kafka") => {
                 return self.store(&format!("decomposition={INPUT_FILES}/rows.json")).await;
             }
-            Trial::StoreUnconfigured => return self.store("").await,
+            // Without a `path`, some stores create their container in `/`.
+            Trial::StoreUnconfigured => return self.store("container=dev/null/c").await,
             Trial::ReplacePolicy => {
                 self.configure_and_store("").await?;
                 self.remove_policy().await?;
@@ -286,7 +287,8 @@ impl Run<'_> {
     async fn add_policy(&mut self, options: &str) -> Step<()> {
         let library = &self.facts.library;
         let container = if library.contains("kafka") { self.lab.closed_port.endpoint() } else { "c".to_owned() };
-        let add = format!("strgp_add name=policy plugin={library} container={container} schema=meminfo {options}");
+        let container = if options.contains("container=") { String::new() } else { format!("container={container}") };
+        let add = format!("strgp_add name=policy plugin={library} {container} schema=meminfo {options}");
         self.subject.send_all(&[&add, "strgp_start name=policy"]).await
     }
 

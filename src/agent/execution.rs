@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use itertools::Itertools;
+
 use super::{ApplyRequest, LeaseCheck, Observed, Outcome, Scope};
-use crate::desired::Change;
+use crate::desired::{Change, Subject};
 use crate::ldmsd::hazards::{HazardAt, HazardContext};
 use crate::ldmsd::{Command, Numbering, Request, Response, Verb};
 use crate::util::excerpt;
@@ -31,6 +33,10 @@ pub(super) struct Execution {
     pub(super) may_read_back: bool,
     /// Whether a command opens files or devices, which may keep the daemon busy for a while.
     pub(super) has_slow_commands: bool,
+    /// As in [`ApplyRequest::has_slow_plugin`].
+    pub(super) has_slow_plugin: bool,
+    /// The indices of the changes that set a variable.
+    variables: Vec<usize>,
     /// Whether the changes were skipped because the daemon was busy for longer than [`ApplyRequest::within`].
     pub(super) is_expired: bool,
 }
@@ -62,10 +68,12 @@ impl Execution {
         hazards: &HazardContext,
         numbering: Numbering,
     ) -> Execution {
-        let ApplyRequest { changes, scope, .. } = order;
+        let ApplyRequest { changes, scope, has_slow_plugin, .. } = order;
         let has_slow_commands = changes.iter().flat_map(|change| &change.steps).any(|step| is_slow(step.command.verb));
         Execution {
             outcomes: predict_outcomes(&changes, hazards, numbering),
+            variables: changes.iter().positions(|change| matches!(change.subject, Subject::Environment(_))).collect(),
+            has_slow_plugin,
             changes,
             lease,
             next: StepIndex::start_of(0),
@@ -114,6 +122,9 @@ impl Execution {
             if first_step == 0 && self.changes[change].sends(Verb::StrgpStart) && self.may_have_unconfigured_store() {
                 break;
             }
+            if first_step == 0 && self.may_lack_variable(&self.changes[change]) {
+                break;
+            }
             let remaining = steps.len() - first_step;
             // A change is split only if it exceeds a whole batch or a step needs the earlier responses, because the
             // lease may expire between two batches.
@@ -144,6 +155,15 @@ impl Execution {
             || self.outcomes.iter().enumerate().any(is_refused)
     }
 
+    /// Returns whether a change uses a variable whose `env` is unanswered or was refused. After a refusal, the order ends
+    /// here, and the controller sends the rest again without the changes that wait.
+    fn may_lack_variable(&self, change: &Change) -> bool {
+        let mut used = self.variables.iter().filter(|&&index| change.after.contains(&self.changes[index].subject));
+        used.any(|&index| {
+            self.outcomes[index] != Outcome::Applied || self.in_flight.iter().any(|sent| sent.change == index)
+        })
+    }
+
     /// Updates the outcomes from the responses to the batch in flight.
     pub(super) fn record_responses(&mut self, responses: &[Response]) {
         for (&StepIndex { change, step }, response) in self.in_flight.iter().zip(responses) {
@@ -160,10 +180,10 @@ impl Execution {
             if self.outcomes[change] != Outcome::Applied {
                 continue;
             }
-            let text = response.text();
             let is_last_step = step + 1 == steps.len();
-            if !steps[step].succeeded(response.code, &text, self.plugin_loading_changes.contains(&change)) {
-                self.outcomes[change] = Outcome::Refused { step, code: response.code, text: excerpt(text.trim()) };
+            if !steps[step].succeeded(response.code, self.plugin_loading_changes.contains(&change)) {
+                let text = excerpt(response.text().trim());
+                self.outcomes[change] = Outcome::Refused { step, code: response.code, text };
             } else if is_last_step && !response.is_ok() {
                 self.outcomes[change] = Outcome::AlreadyApplied;
             }

@@ -73,7 +73,13 @@ mod tests {
         for number in 0..1_000 {
             send(Message::QuerySets { session: 1, sets: vec![format!("n{}/meminfo", number % 64)], is_urgent: true });
         }
-        let order = ApplyRequest { session: 1, changes: Arc::default(), scope: Scope::default(), within: None };
+        let order = ApplyRequest {
+            session: 1,
+            changes: Arc::default(),
+            scope: Scope::default(),
+            within: None,
+            has_slow_plugin: false,
+        };
         send(Message::ApplyRequest(order));
 
         let work = receiver.await.unwrap().inbox.work;

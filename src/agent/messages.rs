@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::query::message_counts::MessageCounts;
-use super::{Collected, Observed, Scope, Sections};
+use super::{Collected, Observed, Scope, Sections, Unreadable};
 use crate::config::model::MessagingService;
 use crate::desired::Change;
 use crate::ldmsd::Numbering;
@@ -59,6 +59,8 @@ pub struct ApplyRequest {
     pub scope: Scope,
     /// How long the order may wait behind earlier requests before its changes are skipped; `None` for no limit.
     pub within: Option<Duration>,
+    /// Whether a `load` or `config` of the order has outlasted `AgentSettings::timeout` before, and gets minutes now.
+    pub has_slow_plugin: bool,
 }
 
 /// An event from an agent to the controller. Large fields are boxed, because each of thousands of agents reserves space
@@ -98,6 +100,12 @@ pub enum Report {
     },
     /// A connected aggregator is late with a response, or has responded after being late.
     Silence(Silence),
+    /// The daemon responds, but its state is unknown. The agent closes the connection, and tries again later.
+    Unreadable {
+        /// As in [`Report::Done`], if the response belongs to the read-back of an order.
+        outcomes: Vec<Outcome>,
+        cause: Box<Unreadable>,
+    },
     /// The connection is lost, or an attempt to connect has failed. The agent keeps trying to connect.
     Down { reason: DownReason, kind: FailureKind },
 }
@@ -106,6 +114,11 @@ impl Report {
     /// Returns a [`Report::Down`] that is neither a local fault nor a rejection.
     pub fn down(reason: DownReason) -> Report {
         Report::Down { reason, kind: FailureKind::Other }
+    }
+
+    /// Returns whether the agent has no connection after this report.
+    pub fn ends_session(&self) -> bool {
+        matches!(self, Report::Down { .. } | Report::Unreadable { .. })
     }
 }
 

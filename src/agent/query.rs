@@ -4,21 +4,18 @@
 //! the daemon's configuration. The submodule `probe` detects changes cheaply, and `metric_sets` reads what an
 //! aggregator collects.
 
-use serde::Deserialize;
-use serde::de::{DeserializeOwned, IgnoredAny};
-
+use self::reading::Responses;
+pub use self::reading::Unreadable;
 use super::{Observed, Scope, Sections};
-use crate::ldmsd::observation::{ObservedProducer, PluginSets, StartupSettings};
-use crate::ldmsd::status::{DaemonVersion, ProducerCounts, SetInfo, SetMemory};
-use crate::ldmsd::{Attribute, Command, LdmsVersion, Numbering, Observation, Response, Verb};
-use crate::util::excerpt;
+use crate::ldmsd::observation::{ObservedListener, ObservedProducer, PluginSets, StartupSettings};
+use crate::ldmsd::status::{ProducerCounts, SetInfo, SetMemory, Threads};
+use crate::ldmsd::{Attribute, Build, Command, Numbering, Observation, Response, Verb};
 
 pub mod message_counts;
 pub(super) mod metric_sets;
 pub(super) mod probe;
+mod reading;
 
-/// A name that no storage policy has.
-const NO_POLICY: &str = "-";
 /// ENOENT: there is no such producer.
 const NO_SUCH_PRODUCER: i32 = 2;
 
@@ -48,12 +45,14 @@ pub(crate) struct Fingerprint {
 
 impl Fingerprint {
     /// Returns the parts of the daemon that may have changed since `earlier`. The producer counts are compared
-    /// separately, because producers connect and disconnect without a command.
+    /// separately, because producers connect and disconnect without a command. Counts that cannot be read may have changed.
     pub(super) fn changes_since(&self, earlier: &Fingerprint, sections: Sections) -> Scope {
         if self.cfg_cntr != earlier.cfg_cntr {
             return full_scope(sections);
         }
-        Scope { all_producers: has_producers(sections) && self.producers != earlier.producers, ..Scope::default() }
+        let are_unchanged =
+            self.cfg_cntr.is_none() || (self.producers.is_some() && self.producers == earlier.producers);
+        Scope { all_producers: has_producers(sections) && !are_unchanged, ..Scope::default() }
     }
 
     /// Overwrites the counters that `later` has a value for.
@@ -69,19 +68,14 @@ pub(crate) struct StatusQuery {
     scope: Scope,
     sections: Sections,
     numbering: Numbering,
-    /// Whether to send `strgp_pi_stats`. Only the development branch knows that command, and nothing else identifies
-    /// that branch.
-    queries_branch: bool,
     queries_version: bool,
 }
 
 impl StatusQuery {
     /// Creates a query for `scope`. If `needs_version` is set, a query for the plugins also reads the LDMS version.
     pub(crate) fn new(scope: Scope, sections: Sections, numbering: Numbering, needs_version: bool) -> StatusQuery {
-        let is_v45 = numbering == Numbering::V45;
-        let queries_version = is_v45 && needs_version && scope.plugins;
-        let queries_branch = queries_version || (is_v45 && scope.all_producers && sections.aggregates);
-        StatusQuery { scope, sections, numbering, queries_branch, queries_version }
+        let queries_version = numbering == Numbering::V45 && needs_version && scope.plugins;
+        StatusQuery { scope, sections, numbering, queries_version }
     }
 
     /// Returns the commands to send. The counters of the [`Fingerprint`] come first, so that the next probe notices a
@@ -99,11 +93,8 @@ impl StatusQuery {
             commands.push(Command::new(Verb::PrdcrSetStatus));
         }
         commands.extend(scope.samples.iter().map(|set| metric_sets::command_for_set(set)));
-        if self.queries_branch {
-            commands.push(Command::new(Verb::StrgpPiStats).with(Attribute::Name, NO_POLICY));
-        }
         if self.queries_version {
-            commands.push(Command::new(Verb::Version));
+            commands.extend(Build::queries());
         }
         if scope.listeners {
             commands.push(Command::new(Verb::PrdcrListenStatus));
@@ -145,69 +136,78 @@ impl StatusQuery {
     }
 
     /// Parses the responses to [`StatusQuery::commands`], in the same order. `directory` is empty if it is not needed.
-    pub(crate) fn parse(&self, responses: &[Response], directory: Vec<SetInfo>) -> (Observed, Fingerprint) {
+    ///
+    /// # Errors
+    /// A response about the daemon's objects cannot be read. No change may then be derived from the others either.
+    pub(crate) fn parse(
+        &self,
+        responses: &[Response],
+        directory: Vec<SetInfo>,
+    ) -> Result<(Observed, Fingerprint), Unreadable> {
         let scope = &self.scope;
         let is_busy = responses.iter().any(Response::is_daemon_busy);
-        let mut responses = responses.iter();
+        let mut responses = Responses(responses.iter());
         let mut observed = Observed {
-            cfg_cntr: responses.next().and_then(Response::config_counter).filter(|_| !is_busy),
+            cfg_cntr: responses.take().map(parse_counter).transpose()?.filter(|_| !is_busy),
             is_busy: (is_busy || self.is_full()).then_some(is_busy),
             ..Observed::default()
         };
         let mut fingerprint = Fingerprint { cfg_cntr: observed.cfg_cntr, producers: None };
         if scope.all_producers {
-            fingerprint.producers = responses.next().and_then(|response| response.json().ok());
-            observed.producers = responses.next().and_then(parse_json).map(Observation::producers_from);
+            fingerprint.producers = responses.json(Verb::PrdcrStats).ok().flatten();
+            observed.producers = responses.json(Verb::PrdcrStatus)?.map(Observation::producers_from);
         }
-        observed.some_producers = scope
-            .producers
-            .iter()
-            .filter_map(|name| Some((name.clone(), parse_named_producer(responses.next()?)?)))
-            .collect();
+        for name in &scope.producers {
+            let found = responses.take().map(parse_named_producer).transpose()?;
+            observed.some_producers.extend(found.map(|found| (name.clone(), found)));
+        }
         let listings = usize::from(scope.all_samples) + scope.samples.len();
         if listings > 0 {
-            observed.samples = Some(metric_sets::parse_sets(responses.by_ref().take(listings)));
-        }
-        if self.queries_branch {
-            observed.ldms = responses.next().map(LdmsVersion::from_probe);
-        } else if self.numbering == Numbering::V44 {
-            observed.ldms = Some(LdmsVersion::V44);
+            let listings: Vec<&Response> = responses.0.by_ref().take(listings).collect();
+            observed.samples = metric_sets::parse_sets(listings);
         }
         if self.queries_version {
-            observed.version = responses.next().and_then(parse_version);
+            let [threads, version] = [responses.take(), responses.take()];
+            observed.build = threads.zip(version).and_then(|(threads, version)| Build::identify(threads, version));
+        } else if self.numbering == Numbering::V44 {
+            observed.build = Some(Build::V44);
         }
         if scope.listeners {
-            observed.listeners = responses.next().and_then(parse_json).map(Observation::listeners_from);
+            observed.listeners = responses.take().map(parse_listeners).transpose()?.map(Observation::listeners_from);
         }
         if scope.updaters {
-            let updaters = responses.next().and_then(parse_json);
-            let matches = responses.next().and_then(parse_json).unwrap_or_default();
-            observed.updaters = updaters.map(|updaters| Observation::updaters_from(updaters, matches));
+            let updaters = responses.json(Verb::UpdtrStatus)?;
+            let both = updaters.zip(responses.json(Verb::UpdtrMatchList)?);
+            observed.updaters = both.map(|(updaters, matches)| Observation::updaters_from(updaters, matches));
         }
         if scope.policies {
-            observed.policies = responses.next().and_then(parse_json).map(Observation::policies_from);
+            observed.policies = responses.json(Verb::StrgpStatus)?.map(Observation::policies_from);
         }
         // A busy daemon lists its plugins, but not their metric sets.
         if is_busy {
-            return (observed, fingerprint);
+            return Ok((observed, fingerprint));
         }
         observed.copies = scope.copies.then(|| directory.clone());
         if scope.plugins {
-            let plugins = responses.next().and_then(parse_json);
+            let plugins = responses.json(Verb::PlugnStatus)?;
             let mut sets: Vec<PluginSets> = Vec::new();
             if self.reads_own_sets() {
-                sets = responses.next().and_then(parse_json).unwrap_or_default();
+                sets = responses.json(Verb::PlugnSets)?.unwrap_or_default();
                 observed.published = Some(Observation::published_from(&directory));
                 observed.newest = Some(Observation::newest_from(&sets, &directory));
             }
             observed.plugins = plugins.map(|plugins| Observation::plugins_from(plugins, sets, directory));
         }
         if scope.at_start {
-            let threads = responses.next().and_then(parse_json).unwrap_or_default();
-            let memory = responses.next().and_then(parse_json);
-            observed.at_start = Some(startup_resources(threads, memory));
+            let threads: Threads = responses.json(Verb::ThreadStats).ok().flatten().unwrap_or_default();
+            let memory: Option<SetMemory> = responses.json(Verb::SetStats).ok().flatten();
+            observed.at_start = Some(StartupSettings {
+                memory_kb: memory.map(|memory| memory.total_kb as i64),
+                worker_threads: threads.workers(),
+                storage_threads: threads.storage(),
+            });
         }
-        (observed, fingerprint)
+        Ok((observed, fingerprint))
     }
 }
 
@@ -232,51 +232,20 @@ fn set_memory_command() -> Command {
     Command::new(Verb::SetStats).with(Attribute::Summary, "false")
 }
 
-/// The response to `thread_stats`.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Threads {
-    #[serde(rename = "worker_threads")]
-    worker: Option<Vec<IgnoredAny>>,
-    #[serde(rename = "storage threads")]
-    storage: Option<Vec<IgnoredAny>>,
+fn parse_counter(response: &Response) -> Result<u64, Unreadable> {
+    reading::with(Verb::CfgCntr, response, |response| Ok(response.config_counter()))?
+        .ok_or_else(|| Unreadable { query: Verb::CfgCntr.word(), problem: "expected a number".to_owned() })
 }
 
-fn startup_resources(threads: Threads, memory: Option<SetMemory>) -> StartupSettings {
-    StartupSettings {
-        memory_kb: memory.map(|memory| memory.total_kb as i64),
-        worker_threads: threads.worker.as_ref().map(Vec::len),
-        storage_threads: threads.storage.as_ref().map(Vec::len),
-    }
-}
-
-/// Parses a JSON response. Returns `None` if the query was refused or the response is malformed; the cached state then
-/// stays as it is.
-fn parse_json<T: DeserializeOwned + Default>(response: &Response) -> Option<T> {
-    if !response.is_ok() {
-        tracing::debug!("the daemon rejected a status query: {} {}", response.code, excerpt(&response.text()));
-        return None;
-    }
-    if response.text().is_empty() {
-        return Some(T::default());
-    }
-    response.json().inspect_err(|error| tracing::debug!("cannot parse a response: {error}")).ok()
-}
-
-fn parse_version(response: &Response) -> Option<String> {
-    let text = response.text();
-    // LDMS 4.5.1 replies in text form, with the version of its plugin interface.
-    let is_release = text.trim_start().starts_with('{');
-    response
-        .is_ok()
-        .then(|| if is_release { DaemonVersion::parse(&text).ldmsd.unwrap_or_default() } else { "UNKNOWN".to_owned() })
-}
-
-/// Parses the response to `prdcr_status name=`. Returns `Some(None)` if there is no such producer.
-fn parse_named_producer(response: &Response) -> Option<Option<ObservedProducer>> {
+/// Parses the response to `prdcr_status name=`. Returns `None` if there is no such producer.
+fn parse_named_producer(response: &Response) -> Result<Option<ObservedProducer>, Unreadable> {
     if response.code == NO_SUCH_PRODUCER {
-        return Some(None);
+        return Ok(None);
     }
-    let producers: Vec<ObservedProducer> = parse_json(response)?;
-    Some(producers.into_iter().next())
+    Ok(reading::json::<Vec<ObservedProducer>>(Verb::PrdcrStatus, response)?.into_iter().next())
+}
+
+/// Parses the response to `prdcr_listen_status`. LDMS has neither the command nor listeners before 4.4.5.
+fn parse_listeners(response: &Response) -> Result<Vec<ObservedListener>, Unreadable> {
+    if response.code == libc::ENOSYS { Ok(Vec::new()) } else { reading::json(Verb::PrdcrListenStatus, response) }
 }

@@ -24,7 +24,7 @@ use self::silence::ReportedDelay;
 pub(crate) use self::silence::{LATE_REPLY_AGE, MAX_PATIENCE};
 use super::execution::Execution;
 use super::inbox::Work;
-use super::query::{Fingerprint, StatusQuery, full_scope};
+use super::query::{Fingerprint, StatusQuery, Unreadable, full_scope};
 use super::{AgentSettings, FailureKind, Inbox, Report, Scope, Sections};
 use crate::ldmsd::Numbering;
 use crate::ldmsd::hazards::HazardContext;
@@ -66,9 +66,7 @@ pub struct Session {
     hazards: HazardContext,
     /// The counters as of the last status query. Each probe is compared with them.
     fingerprint: Fingerprint,
-    /// The version is queried only once, because it cannot change while the daemon runs.
-    is_version_known: bool,
-    /// The memory and the threads that the daemon was started with are also queried only once.
+    /// The memory and the threads that the daemon was started with are queried only once.
     is_startup_known: bool,
     set_memory: Option<Box<MemoryReading>>,
     schedule: PollSchedule,
@@ -113,7 +111,6 @@ impl Session {
             sections,
             stage: Stage::FirstProbe,
             fingerprint: Fingerprint::default(),
-            is_version_known: false,
             is_startup_known: false,
             set_memory: None,
             schedule: PollSchedule::new(now),
@@ -158,6 +155,12 @@ impl Session {
         }
     }
 
+    /// Returns the report that ends a session in which the daemon's state cannot be read.
+    pub fn on_unreadable(&mut self, cause: Unreadable) -> Report {
+        let outcomes = self.execution.take().map(|execution| execution.finish().0).unwrap_or_default();
+        Report::Unreadable { outcomes, cause: Box::new(cause) }
+    }
+
     /// Returns when to call [`Session::on_timeout`] and then [`Session::next_batch`], or `None` while the session waits
     /// for [`Session::allow_read_back`].
     pub fn next_deadline(&self) -> Option<MonoTime> {
@@ -195,6 +198,6 @@ impl Session {
 
     fn status_query(&self, scope: Scope) -> StatusQuery {
         let scope = Scope { at_start: scope.at_start && !self.is_startup_known, ..scope };
-        StatusQuery::new(scope, self.sections, self.connection.numbering, !self.is_version_known)
+        StatusQuery::new(scope, self.sections, self.connection.numbering, self.hazards.build().is_none())
     }
 }

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::fs::OpenOptions;
 use std::io::{IsTerminal, Write};
 use std::mem::take;
 use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
@@ -12,8 +14,10 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::{Duration, Instant, SystemTime};
 use std::{fmt, io, thread};
 
+use anyhow::Context;
 use clap::ValueEnum;
 use humantime::format_rfc3339_micros;
+use nix::unistd::dup2_stderr;
 use serde::Serialize;
 use tracing::field::{Field, Visit};
 use tracing::level_filters::LevelFilter;
@@ -68,6 +72,16 @@ static COMMAND_LEVEL: OnceLock<LevelFilter> = OnceLock::new();
 pub struct Logging {
     pub level: LogLevel,
     pub format: LogFormat,
+}
+
+/// Appends standard error to a file from now on.
+///
+/// # Errors
+/// The file cannot be opened.
+pub(super) fn redirect_to_file(path: &Path) -> anyhow::Result<()> {
+    let opened = OpenOptions::new().append(true).create(true).open(path);
+    let redirected = opened.and_then(|file| Ok(dup2_stderr(file)?));
+    redirected.with_context(|| format!("cannot open the log file {}", path.display()))
 }
 
 /// Installs a blocking logger for standard error. Intended for short-lived commands.

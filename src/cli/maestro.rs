@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use crate::agent::AgentSettings;
 use crate::cli::commands::{LocalCluster, LocalSource};
+use crate::cli::output::errln;
 use crate::cli::time::TimeError;
 use crate::cli::{LogFormat, LogLevel, Logging};
 use crate::config::model::DEFAULT_MAX_REMOVED_PERCENT;
@@ -173,6 +174,19 @@ struct Arguments {
     #[arg(long)]
     #[arg(help_heading = "Logging")]
     debug: bool,
+
+    /// Append the log to this file instead of standard error
+    #[arg(short = 'l', long = "log_file", value_name = "FILE")]
+    #[arg(help_heading = "Logging")]
+    log_file: Option<PathBuf>,
+
+    /// The polling period of the Python maestro. As a probe interval, it would slow every failover.
+    #[arg(long = "loop_timeout", hide = true)]
+    loop_timeout: Option<String>,
+
+    /// The file for the timings of the Python maestro.
+    #[arg(long, hide = true)]
+    benchmark: Option<PathBuf>,
 }
 
 /// The DNS timeout when `maestro_ctrl` determines where a local instance listens.
@@ -225,11 +239,20 @@ pub fn maestro_definition() -> clap::Command {
 /// Runs the program `maestro`. `--version` prints `version`.
 pub fn maestro(version: &'static str) -> ExitCode {
     let arguments: Arguments = cli::arguments(version);
+    if let Some(Err(error)) = arguments.log_file.as_deref().map(cli::log::redirect_to_file) {
+        errln!("maestro: {error:#}");
+        return ExitCode::FAILURE;
+    }
     let level = if arguments.debug { LogLevel::Debug } else { arguments.log_level };
     let logging = Logging { level, format: arguments.log_format.unwrap_or_else(LogFormat::for_stderr) };
     let recorder = EventRecorder::of_new_process();
     cli::run_daemon(logging, Some(recorder.clone()), || {
         ClusterEvent::from(MaestroStarting { version }).log_only();
+        if arguments.loop_timeout.is_some() || arguments.benchmark.is_some() {
+            tracing::info!(
+                "--loop_timeout and --benchmark are ignored; see --probe-interval, and the metrics at /metrics"
+            );
+        }
         start(arguments, recorder).context("maestro")
     })
 }

@@ -64,6 +64,11 @@ impl Rehearsal {
             .filter_map(|(name, daemon)| Some((name, daemon.view().source.down.as_ref()?)))
     }
 
+    pub(crate) fn unreadable(&self) -> impl Iterator<Item = &Name> {
+        let daemons = self.controller.state.daemons.iter();
+        daemons.filter(|(_, daemon)| daemon.view().contact.is_unreadable()).map(|(name, _)| name)
+    }
+
     /// Adopts what the aggregators collect, and returns the input of each group's first placement.
     pub(crate) fn adopt(&mut self) -> BTreeMap<Name, PlacementInput> {
         let groups: Vec<Name> = self.controller.state.planners.keys().cloned().collect();

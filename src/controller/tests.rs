@@ -72,7 +72,8 @@ fn push_updater_pulls_on_the_development_branch() {
         let mut controller = Controller::new(Settings::default());
         let now = at(1);
         controller.handle(Event::Configured(Arc::clone(&cluster)), now);
-        let observed = Observed { ldms: Some(ldms), ..Observed::default() };
+        let observed =
+            Observed { build: Some(crate::ldmsd::Build::of(Some(ldms), String::new())), ..Observed::default() };
         let mut actions = controller.handle(up("l2-agg".into(), 1, observed), now);
         let later = at(2);
         actions.extend(controller.handle(Event::Wake, later));

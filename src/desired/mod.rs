@@ -18,7 +18,7 @@
 //! | [`derived_policies`] | Which policy stores one of several lists of metrics? |
 //! | [`comparison`] | Does a reported value equal the desired one? |
 //! | [`write_only`], [`applied_key`], [`change`], [`last_applied`] | What is a change, and what is recorded of the commands that a daemon does not report? |
-//! | [`services`], [`plugin_variables`] | When are the environment, the options and the listeners sent? Which plugin has read an outdated variable? |
+//! | [`services`], [`variable_order`], [`plugin_variables`] | When are the environment, the options and the listeners sent? What waits for a variable? Which plugin has read an outdated one? |
 //! | [`advertising`], [`producer_listeners`] | To which aggregators does a daemon advertise itself, and which listeners accept it? |
 //! | [`indexed_cluster`], [`omitted_auth`] | What is derived once for each configuration? Which authentication applies if the file gives none? |
 //! | [`updaters`], [`producers`], [`policies`] | Which commands add, replace and remove these objects, in which order? |
@@ -67,6 +67,7 @@ mod subject;
 mod tests;
 mod unmanaged;
 mod updaters;
+mod variable_order;
 mod withholding;
 mod write_only;
 
@@ -104,7 +105,7 @@ pub(crate) use updaters::ownership::{implemented_by, is_made_by_maestro};
 pub(crate) use updaters::{boosts_in, sets_by_name};
 pub use withholding::Withheld;
 
-use crate::ldmsd::{Numbering, Observation};
+use crate::ldmsd::{Numbering, Observation, Standing};
 pub use last_applied::{DaemonRecord, LastApplied};
 
 /// Returns the changes that bring a daemon to the state `config`.
@@ -122,7 +123,10 @@ pub fn changes(
     // Old samplers are unloaded first, because new ones may publish sets of the same names.
     plugins.prune(false, &mut changes);
     plugins.changes(&mut changes);
-    services::sampler_policy(config, last_applied, &mut changes);
+    // Only the development branch has these commands, so the daemon must have been identified.
+    if observed.build.standing != Standing::Unread {
+        services::sampler_policy(config, last_applied, &mut changes);
+    }
     services::logs(config, last_applied, numbering, &mut changes);
     let to_delete = producers::to_delete(config, observed, last_applied);
     producers::changes(config, observed, last_applied, &to_delete, &mut changes);
@@ -133,6 +137,7 @@ pub fn changes(
     plugins.prune(true, &mut changes);
     updaters::changes(config, observed, last_applied, &to_delete, &mut changes);
     producers::start_standbys(config, observed, &to_delete, &mut changes);
+    variable_order::apply(&mut changes, last_applied);
     // Attributes that the daemon has already do not wait, because a failover may need them.
     for change in &mut changes {
         if change.remember.as_ref().is_some_and(|entry| last_applied.has_new_attributes(entry)) {

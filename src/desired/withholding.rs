@@ -11,7 +11,7 @@ use super::last_applied::LastApplied;
 use super::subject::Subject;
 use super::{destinations, plugins, policies};
 use crate::ldmsd::observation::ObservedPolicy;
-use crate::ldmsd::{ConfigHazard, LdmsVersion, Observation, PluginLibrary, PluginProperty};
+use crate::ldmsd::{ConfigHazard, FurtherOptions, LdmsVersion, Observation, PluginLibrary, PluginProperty};
 use crate::util::Name;
 
 /// An object of the configuration that a daemon does not get.
@@ -43,10 +43,12 @@ impl DaemonConfig {
     pub fn withhold_hazards(
         &mut self,
         version: LdmsVersion,
+        further: FurtherOptions,
         observed: &Observation,
         last_applied: &LastApplied,
     ) -> Vec<Withheld> {
-        let mut withholding = Withholding { config: self, version, observed, last_applied, withheld: Vec::new() };
+        let mut withholding =
+            Withholding { config: self, version, further, observed, last_applied, withheld: Vec::new() };
         withholding.check_plugins();
         withholding.check_instances();
         withholding.check_policies();
@@ -58,6 +60,7 @@ impl DaemonConfig {
 struct Withholding<'a> {
     config: &'a mut DaemonConfig,
     version: LdmsVersion,
+    further: FurtherOptions,
     observed: &'a Observation,
     last_applied: &'a LastApplied,
     withheld: Vec<Withheld>,
@@ -66,7 +69,10 @@ struct Withholding<'a> {
 impl Withholding<'_> {
     fn check_plugins(&mut self) {
         let hazards = self.config.plugins.iter().filter_map(|(instance, wanted)| {
-            Some((instance.clone(), ConfigHazard::of_plugin(&wanted.plugin, &wanted.configs, self.version)?))
+            Some((
+                instance.clone(),
+                ConfigHazard::of_plugin(&wanted.plugin, &wanted.configs, self.version, self.further)?,
+            ))
         });
         for (instance, hazard) in hazards.collect::<Vec<_>>() {
             if matches!(hazard, ConfigHazard::InFurtherConfig(_)) {
@@ -80,7 +86,9 @@ impl Withholding<'_> {
     fn withhold_further_configs(&mut self, instance: Name, hazard: ConfigHazard) {
         let Some(wanted) = self.config.plugins.get_mut(&instance) else { return };
         let all = wanted.configs.clone();
-        wanted.configs.retain(|options| ConfigHazard::of_config(&wanted.plugin, options, &all, self.version).is_none());
+        wanted.configs.retain(|options| {
+            ConfigHazard::of_config(&wanted.plugin, options, &all, self.version, self.further).is_none()
+        });
         wanted.legacy_configs.clone_from(&wanted.configs);
         self.withheld.push(Withheld { subject: Subject::Plugin(instance), hazard, loses_rows: false });
     }

@@ -45,7 +45,10 @@ impl Reachability {
             Report::Down { reason, .. } | Report::Silence(Silence::Overdue(reason)) if reason.may_be_alive() => {
                 self.on_unreachable(daemon);
             }
-            Report::Up { .. } | Report::Down { .. } | Report::Silence(Silence::Recovered) => {
+            Report::Up { .. }
+            | Report::Unreadable { .. }
+            | Report::Down { .. }
+            | Report::Silence(Silence::Recovered) => {
                 self.unreachable.remove(daemon);
                 if self.lost.contains(daemon) {
                     self.end_isolation();

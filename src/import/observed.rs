@@ -154,26 +154,33 @@ mod tests {
     use crate::ldmsd::status::{SetInfo, parse};
 
     const UPDATERS: &str = r#"[
-        {"name":"all","interval":"1000000","offset":"200000","sync":"true","state":"STOPPED","producers":[{"name":"n1"},{"name":"n2"}]},
-        {"name":"u","interval":"1000000","sync":"true","mode":"Push on change","state":"RUNNING","producers":[{"name":"n1"}]}
+        {"name":"all","interval":"1000000","offset":"200000","sync":"true","mode":"Pull","auto":"false","state":"STOPPED",
+         "producers":[{"name":"n1"},{"name":"n2"}]},
+        {"name":"u","interval":"1000000","offset":"0","sync":"false","mode":"Push on change","auto":"false","state":"RUNNING",
+         "producers":[{"name":"n1"}]}
     ]"#;
     const POLICIES: &str = r#"[
-        {"name":"p","plugin":"store_csv","container":"c","schema":"mem","flush":"0","state":"RUNNING","producers":[".*"]}
+        {"name":"p","plugin":"store_csv","container":"c","schema":"mem","flush":"0","state":"RUNNING","producers":[".*"],
+         "regex":"-","decomp":"-","metrics":[]}
     ]"#;
     const DIRECTORY: &[u8] = br#"{"directory":[
-        {"name":"n0/meminfo","schema":"mem","info":[{"key":"updt_hint_us","value":"1000000:0"}]}
+        {"name":"n0/meminfo","schema":"mem","flags":"CL ","meta_size":8,"data_size":8,"heap_size":0,"uid":0,"gid":0,
+         "perm":"-r--r-----","card":1,"array_card":1,"digest":"00","timestamp":{"sec":1,"usec":0},"duration":{"sec":0,"usec":1},
+         "info":[{"key":"updt_hint_us","value":"1000000:0"}]}
     ]}"#;
 
     #[test]
     fn observation_is_rendered_as_commands() {
         let producer = |(name, state)| {
-            let address = format!(r#""name":"{name}","host":"{name}","port":411,"transport":"sock","auth":"site""#);
+            let address =
+                format!(r#""name":"{name}","host":"{name}","port":411,"transport":"sock","auth":"site","sets":[]"#);
             format!(r#"{{{address},"rail":1,"quota":"-1","reconnect_us":"2000000","type":"active","state":"{state}"}}"#)
         };
         let producers = [("n1", "CONNECTED"), ("n2", "DISCONNECTED"), ("standby", "CONNECTED"), ("stopped", "STOPPED")];
         let producers = format!("[{}]", producers.map(producer).join(","));
         let matches = r#"[{"name":"u","match":[{"regex":"mem","selector":"schema"}]}]"#;
-        let plugins = r#"[{"name":"csv","plugin":"store_csv"},{"name":"meminfo","plugin":"meminfo"}]"#;
+        let plugins = r#"[{"name":"csv","plugin":"store_csv","type":"store"},
+            {"name":"meminfo","plugin":"meminfo","type":"sampler"}]"#;
         let sets = r#"[{"plugin":"meminfo","sets":["n0/meminfo"]}]"#;
         let directory = SetInfo::from_directory(&[DIRECTORY.to_vec()]).unwrap();
         let observed = Observation {
@@ -218,7 +225,8 @@ strgp_start name=p
         for (state, regex) in [("STOPPED", "regex=.*"), ("CONNECTED", "regex=^n1$")] {
             let producer = |(name, state)| {
                 format!(
-                    r#"{{"name":"{name}","host":"{name}","port":411,"type":"advertised, passive","state":"{state}"}}"#
+                    r#"{{"name":"{name}","host":"{name}","port":411,"transport":"sock","reconnect_us":"1","sets":[],
+                    "type":"advertised, passive","state":"{state}"}}"#
                 )
             };
             let producers = format!("[{}]", [("n1", "CONNECTED"), ("n3", state)].map(producer).join(","));

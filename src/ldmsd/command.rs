@@ -38,6 +38,25 @@ impl Command {
         self.attributes.iter().find(|(key, _)| *key == attribute).map(|(_, value)| value.as_str())
     }
 
+    /// Returns whether the command loads or configures a plugin, which may then wait for a device or a service.
+    pub(crate) fn sets_up_plugin(&self) -> bool {
+        matches!(self.verb, Verb::Load | Verb::Config)
+    }
+
+    /// Returns the verb, followed by the name of the plugin that it sets up.
+    pub(crate) fn label(&self) -> String {
+        match self.get(Attribute::Name).filter(|_| self.sets_up_plugin()) {
+            Some(plugin) => format!("{} name={plugin}", self.verb),
+            None => self.verb.to_string(),
+        }
+    }
+
+    /// Returns whether ldmsd expands this variable in the command.
+    pub(crate) fn uses_variable(&self, variable: &str) -> bool {
+        let reference = format!("${{{variable}}}");
+        self.attributes.iter().any(|(_, value)| value.contains(&reference))
+    }
+
     /// Returns the line that [`Command`]'s `Display` prints, with passwords and other secrets redacted for logging.
     pub(crate) fn without_secrets(&self) -> String {
         let line = self.to_string();

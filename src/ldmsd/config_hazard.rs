@@ -4,9 +4,9 @@
 //! ([`crate::desired::DaemonConfig::withhold_hazards`]). [`super::hazards`] has the commands that are harmful whatever
 //! the configuration.
 
-use super::LdmsVersion;
 use super::csv_options::{self, CsvMistake};
 use super::plugin_library::{PluginLibrary, PluginProperty, PluginRole};
+use super::{FurtherOptions, LdmsVersion};
 use crate::util::HasVariable;
 
 /// Why an object of the configuration must not be created. The text is a clause that can follow "because".
@@ -43,14 +43,19 @@ pub enum ConfigHazard {
 
 impl ConfigHazard {
     /// Returns the hazard of a plugin with these `config` commands.
-    pub(crate) fn of_plugin(library: &str, configs: &[String], version: LdmsVersion) -> Option<ConfigHazard> {
-        let hazard_of = |options: &String| ConfigHazard::of_config(library, options, configs, version);
+    pub(crate) fn of_plugin(
+        library: &str,
+        configs: &[String],
+        version: LdmsVersion,
+        further: FurtherOptions,
+    ) -> Option<ConfigHazard> {
+        let hazard_of = |options: &String| ConfigHazard::of_config(library, options, configs, version, further);
         let plugin = PluginLibrary::named(library);
         if plugin.role() != PluginRole::Store {
             return configs.iter().find_map(hazard_of);
         }
-        let further = || configs.iter().find_map(hazard_of).map(|hazard| ConfigHazard::InFurtherConfig(hazard.into()));
-        configs.get(plugin.main_config(configs)).and_then(hazard_of).or_else(further)
+        let other = || configs.iter().find_map(hazard_of).map(|hazard| ConfigHazard::InFurtherConfig(hazard.into()));
+        configs.get(plugin.main_config(configs)).and_then(hazard_of).or_else(other)
     }
 
     /// Returns the hazard of one `config` command among `all` those of its plugin.
@@ -59,6 +64,7 @@ impl ConfigHazard {
         options: &str,
         all: &[String],
         version: LdmsVersion,
+        further: FurtherOptions,
     ) -> Option<ConfigHazard> {
         let words = || options.split_whitespace();
         // A variable may stand for any options.
@@ -71,10 +77,14 @@ impl ConfigHazard {
             }
             PluginProperty::AcceptsOnly(accepted) => {
                 let mut keys = words().filter_map(|word| word.split('=').next());
-                let option = keys.find(|key| !key.starts_with("${") && !accepted.contains(key))?.to_owned();
+                let is_refused = |key: &&str| !key.starts_with("${") && !accepted.contains(key);
+                let option = keys.find(is_refused).filter(|_| further != FurtherOptions::Any)?.to_owned();
                 Some(ConfigHazard::RefusedOption { library: library.to_owned(), option })
             }
-            PluginProperty::ChecksCsvOptions => csv_options::find_mistake(options, all, version).map(ConfigHazard::Csv),
+            PluginProperty::ChecksCsvOptions => {
+                csv_options::find_mistake(&csv_options::without_further(options, further), all, version)
+                    .map(ConfigHazard::Csv)
+            }
             PluginProperty::JamsOnWrongRollover => {
                 csv_options::find_jamming_mistake(options).map(ConfigHazard::FunctionCsv)
             }

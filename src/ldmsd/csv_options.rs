@@ -1,7 +1,9 @@
-//! The options that store_csv and store_function_csv reject. They are the same in LDMS 4.4, 4.5 and the development branch.
+//! The options that store_csv and store_function_csv reject.
 //!
 //! A rejection can crash ldmsd. store_csv refuses some values only when it opens a file, and then silently stores nothing
 //! ([`super::operations::stores`]).
+
+use itertools::Itertools;
 
 use super::LdmsVersion;
 use crate::util::HasVariable;
@@ -34,6 +36,28 @@ const OPTIONS: [&str; 26] = [
     "typeheader",
     "userdata",
 ];
+
+/// The option that only the development branch has.
+pub(crate) const USE_STDOUT: &str = "use_stdout";
+
+/// The plugin options that maestro sends although its table lacks them for the releases of LDMS.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FurtherOptions {
+    None,
+    OfDevelopmentBranch,
+    Any,
+}
+
+impl FurtherOptions {
+    /// Returns the options for a configuration whose daemon is unknown. One for LDMS 4.5 may be for the development branch.
+    pub fn of_files(version: LdmsVersion) -> FurtherOptions {
+        if version == LdmsVersion::V44 { FurtherOptions::None } else { FurtherOptions::OfDevelopmentBranch }
+    }
+
+    fn includes(self, option: &str) -> bool {
+        self == FurtherOptions::Any || (self == FurtherOptions::OfDevelopmentBranch && option == USE_STDOUT)
+    }
+}
 
 /// The least `rollagain` for `rolltype=5`, in seconds.
 const MIN_ROLLAGAIN: i64 = 10;
@@ -125,6 +149,15 @@ pub(super) fn find_mistake(options: &str, all: &[String], version: LdmsVersion) 
     };
     let mistake = unpaired("container", "schema").or_else(|| unpaired("schema", "container"));
     mistake.or_else(rollover_mistake).or_else(|| wrong_file_option(options, all))
+}
+
+/// Returns the options without those that the daemon may know although the releases do not. Only ldmsd can judge these.
+pub(super) fn without_further(options: &str, further: FurtherOptions) -> String {
+    let is_further = |word: &&str| {
+        let Some((option, _)) = word.split_once('=').filter(|_| !word.starts_with("${")) else { return false };
+        further.includes(option) && !OPTIONS.contains(&option)
+    };
+    options.split_whitespace().filter(|word| !is_further(word)).join(" ")
 }
 
 /// Returns a value for which store_csv opens no file. The options for one container override the general ones.

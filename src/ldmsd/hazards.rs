@@ -17,7 +17,8 @@
 //! | `strgp_add` of a policy that exists | a stopped policy is deleted | all |
 //! | `prdcr_set_status` with `producer` | the producer can never be deleted again | all |
 //! | `store_time_stats` with `name` | the policy can never be deleted again | all |
-//! | `store_time_stats` | crash if a metric set is not ready | 4.5 |
+//! | `store_time_stats`, `msg_stats` | crash | some of 4.5, so any build on which the query was not measured |
+//! | a verb of the development branch | its number can mean another command | all releases |
 //! | `stream_new` | no response, so the connection times out | all |
 //! | a regular expression with thousands of alternatives | gigabytes of memory | all |
 //! | thousands of `updtr_match_add` for one updater | overload: each is matched against every set at each tick | all |
@@ -34,11 +35,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::attribute::Attribute;
+use super::build::Build;
 use super::codec::Response;
 use super::command::Command;
 use super::observation::ObservedPolicy;
 use super::verb::{Numbering, Verb};
-use super::version::{LdmsVersion, StoreStatistics};
 use crate::util::Interval;
 
 /// The maximum number of alternatives in a regular expression. 5,000 take 387 MB and 0.9 s; 1,000 are negligible.
@@ -98,9 +99,12 @@ pub enum Hazard {
     /// A query for the statistics of one storage policy.
     #[error("store_time_stats was not sent, because ldmsd could never delete the named storage policy afterwards")]
     StatisticsOfPolicy,
-    /// A query for the statistics of all storage policies, on a daemon that may be a 4.5 release.
-    #[error("store_time_stats was not sent, because it crashes ldmsd 4.5 if a metric set is not ready")]
-    StoreStatistics,
+    /// A query that has crashed some version, on a build on which it was not measured.
+    #[error("{0} was not sent, because it crashes some versions of ldmsd, and is not known to be safe on this one")]
+    UnmeasuredQuery(Verb),
+    /// A verb of the development branch, on a daemon that may be a release.
+    #[error("{0} was not sent, because only the development branch of LDMS has this command")]
+    NotInRelease(Verb),
     /// A command that ldmsd never responds to.
     #[error("{0} was not sent, because ldmsd never responds to this command")]
     NoAnswer(Verb),
@@ -130,8 +134,8 @@ pub struct HazardAt {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HazardContext {
     numbering: Numbering,
-    /// `None` until the response to `strgp_pi_stats` has shown it.
-    version: Option<LdmsVersion>,
+    /// `None` until the daemon has been identified. Boxed, because each of 30,000 connections has a context.
+    build: Option<Box<Build>>,
     policies: Policies,
 }
 
@@ -147,22 +151,35 @@ impl HazardContext {
     /// Returns the state that is known immediately after connecting to a daemon.
     pub fn new(numbering: Numbering) -> HazardContext {
         // The development branch uses the numbering of 4.5, so only 4.4 is known at once.
-        let version = (numbering == Numbering::V44).then_some(LdmsVersion::V44);
-        HazardContext { numbering, version, policies: Policies::default() }
+        let build = (numbering == Numbering::V44).then(|| Box::new(Build::V44));
+        HazardContext { numbering, build, policies: Policies::default() }
     }
 
     /// Returns the queries whose responses [`HazardContext::learn`] needs to complete the state.
     pub fn questions(&self) -> Vec<Command> {
-        let probe = Command::new(Verb::StrgpPiStats).with(Attribute::Name, "-");
-        let probe = self.version.is_none().then_some(probe);
-        probe.into_iter().chain([Command::new(Verb::StrgpStatus)]).collect()
+        let identifying = self.build.is_none().then(Build::queries);
+        identifying.into_iter().flatten().chain([Command::new(Verb::StrgpStatus)]).collect()
     }
 
-    /// Updates the state from the daemon's response to a command.
-    pub fn learn(&mut self, command: &Command, response: &Response) {
+    /// Updates the state from the daemon's responses to a batch of commands.
+    pub fn learn(&mut self, commands: &[Command], responses: &[Response]) {
+        let exchanges = || commands.iter().zip(responses);
+        let response_to = |verb| exchanges().find(|(command, _)| command.verb == verb).map(|(_, response)| response);
+        if self.build.is_none()
+            && let [Some(threads), Some(version)] = Build::QUERIES.map(response_to)
+        {
+            self.build = Build::identify(threads, version).map(Box::new);
+        }
+        exchanges().for_each(|(command, response)| self.learn_policies(command, response));
+    }
+
+    pub(crate) fn build(&self) -> Option<&Build> {
+        self.build.as_deref()
+    }
+
+    fn learn_policies(&mut self, command: &Command, response: &Response) {
         let name = command.get(Attribute::Name).map(str::to_owned);
         match (command.verb, name) {
-            (Verb::StrgpPiStats, _) => self.version = Some(LdmsVersion::from_probe(response)),
             (Verb::StrgpStatus, None) if response.is_ok() => {
                 if let Ok(policies) = response.json::<Vec<ObservedPolicy>>() {
                     let present = policies.into_iter().map(|policy| policy.name.to_string()).collect();
@@ -217,7 +234,11 @@ impl HazardContext {
     /// Returns the hazard of a command that does not depend on the other commands of a batch.
     fn hazard_of(&self, command: &Command) -> Option<Hazard> {
         let is_v44 = self.numbering == Numbering::V44;
+        let lacks = |has: fn(&Build) -> bool| !self.build.as_deref().is_some_and(has);
         match command.verb {
+            verb if verb.needs_development_branch() && !is_v44 && lacks(Build::has_development_verbs) => {
+                Some(Hazard::NotInRelease(verb))
+            }
             Verb::SetStats if is_v44 && command.get(Attribute::Summary).is_none() => Some(Hazard::SetStats),
             Verb::Start => {
                 let us = |time: &str| Interval::parse(time).ok()?.us();
@@ -230,7 +251,7 @@ impl HazardContext {
                 offset.map(|offset| Hazard::NegativeOffset { offset: offset.to_owned() })
             }
             Verb::UpdtrAdd if command.get(Attribute::Push).is_some() => {
-                match self.version.map(LdmsVersion::crashes_on_push) {
+                match self.build.as_ref().map(|build| build.line.crashes_on_push()) {
                     Some(false) => None,
                     Some(true) => Some(Hazard::Push),
                     None => Some(Hazard::PushToUnknownVersion),
@@ -240,10 +261,9 @@ impl HazardContext {
             Verb::XprtStats if !is_v44 => Some(Hazard::TransportStatistics),
             Verb::PrdcrSetStatus if command.get(Attribute::Producer).is_some() => Some(Hazard::SetsOfProducer),
             Verb::StoreTimeStats if command.get(Attribute::Name).is_some() => Some(Hazard::StatisticsOfPolicy),
-            Verb::StoreTimeStats
-                if self.version.is_none_or(|version| version.store_statistics() == StoreStatistics::MayCrash) =>
-            {
-                Some(Hazard::StoreStatistics)
+            Verb::StoreTimeStats if lacks(Build::has_store_statistics) => Some(Hazard::UnmeasuredQuery(command.verb)),
+            Verb::MsgStats if !is_v44 && lacks(Build::has_message_statistics) => {
+                Some(Hazard::UnmeasuredQuery(command.verb))
             }
             Verb::StreamNew => Some(Hazard::NoAnswer(command.verb)),
             _ => None,
@@ -297,13 +317,29 @@ mod tests {
         Response { msg_no: 1, code, attributes: vec![WireAttribute::json(json)] }
     }
 
+    const RELEASE: &str = r#"{"io_threads":[],"worker_threads":[]}"#;
+    const BRANCH: &str = r#"{"io_threads":[],"worker_threads":[],"storage threads":[]}"#;
+
+    fn identified(threads: &str, version: &str) -> HazardContext {
+        let mut context = HazardContext::new(Numbering::V45);
+        let responses = [threads, &format!(r#"{{"LDMSD Version":"{version}"}}"#), "[]"].map(|json| response(0, json));
+        context.learn(&context.questions(), &responses);
+        context
+    }
+
+    /// Returns the response to `strgp_status` of a daemon with the stopped policy `p`.
+    fn stopped_policy() -> Response {
+        let fields = r#""plugin":"store_csv","container":"c","schema":"s","regex":"-","decomp":"-","flush":"0""#;
+        response(0, &format!(r#"[{{"name":"p",{fields},"state":"STOPPED","producers":[],"metrics":[]}}]"#))
+    }
+
     #[test]
     fn commands_are_withheld_only_from_affected_versions() {
         let (v44, v45) = (HazardContext::new(Numbering::V44), HazardContext::new(Numbering::V45));
         assert_eq!(hazard(&v44, "set_stats"), Some(Hazard::SetStats));
         assert_eq!(hazard(&v44, "set_stats summary=true"), None);
         assert_eq!(hazard(&v45, "set_stats"), None);
-        assert_eq!(hazard(&v45, "store_time_stats"), Some(Hazard::StoreStatistics));
+        assert_eq!(hazard(&v45, "store_time_stats"), Some(Hazard::UnmeasuredQuery(Verb::StoreTimeStats)));
         assert_eq!(hazard(&v44, "store_time_stats"), None);
         for (line, expected) in
             [("prdcr_unsubscribe regex=.* stream=s", Hazard::Unsubscribe), ("xprt_stats", Hazard::TransportStatistics)]
@@ -350,16 +386,24 @@ mod tests {
     fn push_updaters_are_sent_only_to_versions_known_to_be_safe() {
         let push = "updtr_add name=u interval=1s push=true";
         assert_eq!(hazard(&HazardContext::new(Numbering::V44), push), None);
-        let mut context = HazardContext::new(Numbering::V45);
+        let context = HazardContext::new(Numbering::V45);
         assert_eq!(hazard(&context, push), Some(Hazard::PushToUnknownVersion));
         assert_eq!(hazard(&context, "updtr_add name=u interval=1s"), None);
-        let query = command("strgp_pi_stats name=-");
-        assert!(context.questions().contains(&query));
-        context.learn(&query, &response(38, ""));
-        assert_eq!(hazard(&context, push), None);
-        context.learn(&query, &response(2, ""));
-        assert_eq!(hazard(&context, push), Some(Hazard::Push));
-        assert_eq!(hazard(&context, "store_time_stats"), None);
+        assert_eq!(hazard(&identified(RELEASE, "4.5.4"), push), None);
+        assert_eq!(hazard(&identified(BRANCH, "UNKNOWN"), push), Some(Hazard::Push));
+    }
+
+    #[test]
+    fn verbs_of_the_development_branch_never_go_to_a_release() {
+        for line in ["strgp_pi_stats name=p", "smplrp_start name=p", "profiling_enable"] {
+            let expected = Some(Hazard::NotInRelease(command(line).verb));
+            for context in
+                [HazardContext::new(Numbering::V45), identified(RELEASE, "4.5.5"), identified(BRANCH, "4.5.5")]
+            {
+                assert_eq!(hazard(&context, line), expected);
+            }
+            assert_eq!(hazard(&identified(BRANCH, "UNKNOWN"), line), None);
+        }
     }
 
     #[test]
@@ -369,25 +413,25 @@ mod tests {
         let unknown = Some(Hazard::PolicyUnknown { policy: "p".into() });
         let mut context = HazardContext::new(Numbering::V44);
         assert_eq!(hazard(&context, add), unknown);
-        context.learn(&command("strgp_status"), &response(0, r#"[{"name":"p","state":"STOPPED"}]"#));
+        context.learn_policies(&command("strgp_status"), &stopped_policy());
         assert_eq!(hazard(&context, add), exists);
         assert_eq!(hazard(&context, "strgp_add name=q plugin=store_csv schema=s"), None);
-        context.learn(&command("strgp_del name=p"), &response(16, ""));
+        context.learn_policies(&command("strgp_del name=p"), &response(16, ""));
         assert_eq!(hazard(&context, add), exists, "a refused deletion deletes nothing");
-        context.learn(&command("strgp_del name=p"), &response(0, ""));
+        context.learn_policies(&command("strgp_del name=p"), &response(0, ""));
         assert_eq!(hazard(&context, add), None);
-        context.learn(&command(add), &response(0, ""));
+        context.learn_policies(&command(add), &response(0, ""));
         assert_eq!(hazard(&context, add), exists);
-        context.learn(&command(add), &response(17, ""));
+        context.learn_policies(&command(add), &response(17, ""));
         assert_eq!(hazard(&context, add), unknown, "the second addition may have deleted it");
-        context.learn(&command("strgp_status name=p"), &response(2, ""));
+        context.learn_policies(&command("strgp_status name=p"), &response(2, ""));
         assert_eq!(hazard(&context, add), None);
     }
 
     #[test]
     fn earlier_commands_of_a_batch_are_taken_into_account() {
         let mut context = HazardContext::new(Numbering::V44);
-        context.learn(&command("strgp_status"), &response(0, r#"[{"name":"p"}]"#));
+        context.learn_policies(&command("strgp_status"), &stopped_policy());
         let add = "strgp_add name=p plugin=store_csv schema=s";
         let renewed = commands(&["strgp_stop name=p", "strgp_del name=p", add, "strgp_start name=p"]);
         assert_eq!(context.check(&renewed), Ok(()));

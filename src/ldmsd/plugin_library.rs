@@ -60,8 +60,8 @@ pub(crate) enum PluginProperty {
     // Configuration.
     /// Every `config` crashes ldmsd.
     CrashesOnConfig,
-    /// The plugin crashes at a second `config`. Only LDMS 4.4 passes one on.
-    CrashesOnSecondConfig,
+    /// The same `config` a second time changes nothing: the plugin itself refuses it, or only replaces its settings.
+    ToleratesSecondConfig,
     /// A `config` that lacks `option` crashes ldmsd, if it has all words of `given`.
     CrashesWithout {
         option: &'static str,
@@ -115,8 +115,6 @@ pub(crate) enum PluginProperty {
     KeepsJobSet,
 
     // Storing.
-    /// The plugin crashes or hangs if it cannot write, so each call to the plugin that ldmsd counts is a stored row.
-    CallProvesRow,
     /// The plugin sends its rows to a server. Its `path`, if any, is not a data directory.
     SendsRows,
     /// Rows wait in memory until the server accepts them. Stopping a policy can discard them.
@@ -231,6 +229,11 @@ impl PluginLibrary {
         self.required_options().iter().any(|either| either.split('|').any(|required| required == option))
             || properties
                 .any(|property| matches!(property, PluginProperty::Knows(options) if options.contains(&option)))
+    }
+
+    /// Returns whether the plugin refuses `producer`, `instance` and `component_id`.
+    pub(crate) fn refuses_identity(self) -> bool {
+        self.has(PluginProperty::HangsAfterRefusal) && !self.knows("producer")
     }
 
     /// Returns the word of [`PluginProperty::SchemasContain`].

@@ -142,6 +142,7 @@ verbs! {
     ProfilingEnable = "profiling_enable", 0x621, None;
     StorageThreads = "storage_threads", 0x622, None;
     StorageQueue = "storage_queue", 0x623, None;
+    CommandPerm = "command_perm", 0x627, None;
     FailoverConfig = "failover_config", 0x700, Some(0x700);
     FailoverPeercfgStart = "failover_peercfg_start", 0x701, Some(0x701);
     FailoverPeercfgStop = "failover_peercfg_stop", 0x702, Some(0x702);
@@ -187,6 +188,24 @@ verbs! {
 }
 
 impl Verb {
+    /// Returns whether only the development branch has the verb. In a release, its number can mean another command.
+    pub fn needs_development_branch(self) -> bool {
+        use Verb::*;
+        matches!(
+            self,
+            StrgpPiStats
+                | ProfilingDisable
+                | ProfilingEnable
+                | StorageThreads
+                | StorageQueue
+                | CommandPerm
+                | SmplrpAdd
+                | SmplrpDel
+                | SmplrpStart
+                | SmplrpStop
+        )
+    }
+
     /// Returns whether the verb is a query, which never changes the daemon.
     pub fn is_query(self) -> bool {
         matches!(

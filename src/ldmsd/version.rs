@@ -1,12 +1,12 @@
 //! The versions of LDMS that maestro tells apart, and what each of them does.
 
-use super::{Numbering, Response};
+use super::Numbering;
 
 /// A line of LDMS releases. It determines command numbers, reply formats and defects
 /// ([`crate::ldmsd::protocol::versions`]).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum LdmsVersion {
-    /// The development line.
+    /// The development branch.
     Main,
     /// LDMS 4.5.
     #[default]
@@ -19,12 +19,6 @@ pub enum LdmsVersion {
 
 impl LdmsVersion {
     pub const ALL: [LdmsVersion; 3] = [LdmsVersion::V44, LdmsVersion::V45, LdmsVersion::Main];
-
-    /// Identifies a daemon with the numbering of 4.5 by its response to `strgp_pi_stats`, which 4.5 does not implement.
-    /// The version number does not show it, because the development branch calls itself 4.5.1.N.
-    pub(crate) fn from_probe(response: &Response) -> LdmsVersion {
-        if response.code == libc::ENOSYS { LdmsVersion::V45 } else { LdmsVersion::Main }
-    }
 
     /// Returns the family of command and attribute numbers.
     pub fn numbering(self) -> Numbering {
@@ -45,17 +39,9 @@ impl LdmsVersion {
         }
     }
 
-    /// Returns whether a storing daemon can crash if a set is deleted during its fetch ([`super::operations::deadly`]).
-    pub(crate) fn deletion_can_crash_store(self) -> bool {
-        match self {
-            LdmsVersion::Main => true,
-            LdmsVersion::V44 | LdmsVersion::V45 => false,
-        }
-    }
-
-    /// Returns whether deleting sets that several aggregators fetch can deadlock a daemon
-    /// ([`super::operations::deletions`]).
-    pub(crate) fn deletions_can_deadlock(self) -> bool {
+    /// Returns whether a storing daemon can lose a re-created set whose plugin was unloaded during a fetch, and crash if a
+    /// policy stops during one ([`super::operations::deadly`]).
+    pub(crate) fn has_fragile_stores(self) -> bool {
         match self {
             LdmsVersion::Main => true,
             LdmsVersion::V44 | LdmsVersion::V45 => false,
@@ -86,32 +72,6 @@ impl LdmsVersion {
             LdmsVersion::V45 => false,
         }
     }
-
-    /// Returns whether `strgp_pi_stats` reports the rows that a store has sent ([`super::operations::stores`]).
-    pub(crate) fn reports_sent_rows(self) -> bool {
-        match self {
-            LdmsVersion::Main => true,
-            LdmsVersion::V44 | LdmsVersion::V45 => false,
-        }
-    }
-
-    /// Returns what `store_time_stats` reports ([`super::operations::arrival`]).
-    pub(crate) fn store_statistics(self) -> StoreStatistics {
-        match self {
-            LdmsVersion::V44 => StoreStatistics::ByPolicy,
-            LdmsVersion::V45 => StoreStatistics::MayCrash,
-            LdmsVersion::Main => StoreStatistics::BySet,
-        }
-    }
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum StoreStatistics {
-    /// One total for each storage policy, whatever the number of metric sets.
-    ByPolicy,
-    BySet,
-    /// The query can crash the daemon.
-    MayCrash,
 }
 
 impl From<Numbering> for LdmsVersion {

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use super::daemon::Reply;
 use crate::agent::{
     AgentSettings, Batch, ConnectionInfo, FailureKind, Inbox, LeaseCheck, Message, ReconnectBackoff, Report, Session,
-    Silence, Target,
+    Silence, Target, Unreadable,
 };
 use crate::config::model::MessagingService;
 use crate::ldmsd::status::SetInfo;
@@ -144,9 +144,10 @@ impl VirtualAgent {
             for reply in replies {
                 report = session.on_response(reply.to_response(0), now);
             }
-            // Text that is not a valid directory is ignored.
-            if let Some(sets) = directory.and_then(|text| SetInfo::from_directory(&[text.into()]).ok()) {
-                report = session.on_directory(sets, now);
+            match directory.map(|text| SetInfo::from_directory(&[text.into()])) {
+                Some(Ok(sets)) => report = session.on_directory(sets, now),
+                Some(Err(error)) => report = Unreadable::directory(&error.into()).map(|it| session.on_unreadable(it)),
+                None => {}
             }
         }
         self.reports(report)
@@ -179,10 +180,11 @@ impl VirtualAgent {
 
     fn reports(&mut self, report: Option<Report>) -> Reports {
         match &report {
-            Some(Report::Down { .. }) => (self.session, self.is_up) = (None, false),
-            Some(Report::Up { .. }) => (self.is_up, self.backoff) = (true, ReconnectBackoff::default()),
+            Some(report) if report.ends_session() => (self.session, self.is_up) = (None, false),
+            Some(Report::Up { .. }) => self.is_up = true,
             _ => {}
         }
+        report.iter().for_each(|report| self.backoff.on_report(report));
         let has_ended = self.session.as_mut().is_some_and(Session::take_end_of_silence);
         [has_ended.then_some(Report::Silence(Silence::Recovered)), report].into_iter().flatten()
     }

@@ -129,7 +129,8 @@ impl PluginFacts {
 /// The directory of the files that plugins read in the trials.
 pub const INPUT_FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/plugins/files");
 
+/// Parses a file of `tests/fixtures/plugins`.
 #[expect(clippy::expect_used, reason = "a damaged fixture shall fail every test")]
-fn parse(text: &str) -> Vec<PluginFacts> {
+pub fn parse(text: &str) -> Vec<PluginFacts> {
     text.lines().map(|line| serde_json::from_str(line).expect("a line of plugin facts")).collect()
 }

@@ -26,9 +26,6 @@ use work::Worker;
 /// How long a fetch can be outstanding on a connection that carries several sets
 /// ([`crate::ldmsd::operations::deadly`]).
 const FETCH_DURATION_US: u64 = 45_000;
-/// For this long after it resumes, a storing daemon of the development branch crashes if a command stops a producer or
-/// deletes a set.
-const CRASH_WINDOW_AFTER_RESUME_US: u64 = 50_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Sample {
@@ -66,8 +63,6 @@ pub struct VirtualCluster {
     next_mail: u64,
     /// The hung daemons, with the messages queued for them.
     hung: BTreeMap<String, Vec<Packet>>,
-    /// When each hung daemon last resumed.
-    resumed_at_us: BTreeMap<String, u64>,
     outages: Outages,
     /// How often the address of each host has changed.
     address_changes: BTreeMap<String, u32>,
@@ -121,7 +116,6 @@ impl VirtualCluster {
             mail: BTreeMap::new(),
             next_mail: 0,
             hung: BTreeMap::new(),
-            resumed_at_us: BTreeMap::new(),
             outages: Outages::default(),
             address_changes: BTreeMap::new(),
             host_names: BTreeMap::new(),
@@ -156,7 +150,7 @@ impl VirtualCluster {
         self.execute_request(name, command, false)
     }
 
-    fn execute_request(&mut self, name: &str, command: &Command, by_command: bool) -> Option<Reply> {
+    fn execute_request(&mut self, name: &str, command: &Command, is_from_maestro: bool) -> Option<Reply> {
         let attributes: Vec<_> = command.attributes.iter().map(|(key, value)| (*key, value.as_str())).collect();
         let daemon = self.daemons.get_mut(name)?;
         let mut reply = daemon.request(command.verb, &attributes, self.now_us);
@@ -170,7 +164,7 @@ impl VirtualCluster {
             self.record_host_lookup(name, command);
         }
         self.spend_on_reply(name, &reply);
-        self.run_actions_with_cause(name, by_command);
+        self.run_actions_with_cause(name, is_from_maestro && command.verb == Verb::Term);
         Some(reply)
     }
 
@@ -301,7 +295,6 @@ impl VirtualCluster {
         for mail in waiting {
             self.deliver(mail);
         }
-        self.resumed_at_us.insert(name.to_owned(), self.now_us);
     }
 
     pub fn next_event_us(&self) -> Option<u64> {
@@ -365,28 +358,19 @@ impl VirtualCluster {
         }
     }
 
-    /// Returns whether deleting the set now would crash the collector. On the development branch, queued store
-    /// operations still point to the set.
+    /// Returns whether deleting the set now can make the collector ignore its successor, as on the development branch.
     fn has_store_in_progress(&self, collector: &str, producer: &str, instance: &str) -> bool {
         let key = (collector.to_owned(), producer.to_owned(), instance.to_owned());
         let is_fetched =
             self.fetched_us.get(&key).is_some_and(|fetched_us| self.now_us < fetched_us + FETCH_DURATION_US);
-        self.imitation == LdmsVersion::Main
-            && self.daemons.get(collector).is_some_and(Daemon::stores)
-            && (is_fetched || self.has_just_resumed(collector))
-    }
-
-    fn has_just_resumed(&self, name: &str) -> bool {
-        self.resumed_at_us
-            .get(name)
-            .is_some_and(|resumed_at_us| self.now_us < resumed_at_us + CRASH_WINDOW_AFTER_RESUME_US)
+        self.imitation == LdmsVersion::Main && self.daemons.get(collector).is_some_and(Daemon::stores) && is_fetched
     }
 
     fn run_actions(&mut self, name: &str) {
         self.run_actions_with_cause(name, false);
     }
 
-    fn run_actions_with_cause(&mut self, name: &str, by_command: bool) {
+    fn run_actions_with_cause(&mut self, name: &str, by_term: bool) {
         self.reschedule(name);
         let Some(actions) = self.daemons.get_mut(name).map(Daemon::take_actions) else { return };
         for action in actions {
@@ -406,13 +390,6 @@ impl VirtualCluster {
                     self.post(Packet::Connect { caller: name.to_owned(), producer, host, advertise, retries: 0 });
                 }
                 Action::Disconnect { producer } => {
-                    if by_command && self.imitation == LdmsVersion::Main && self.has_just_resumed(name) {
-                        let stores = self.daemons.get(name).is_some_and(Daemon::stores);
-                        if stores {
-                            self.ended.push((name.to_owned(), "a producer was stopped as soon as it went on"));
-                            return self.kill(name);
-                        }
-                    }
                     self.cancel_connects(|caller, of| caller == name && of == producer);
                     if let Some(id) = self.link(name, &producer) {
                         self.break_link(id, name);
@@ -430,12 +407,8 @@ impl VirtualCluster {
                 }
                 Action::Withdraw { instance } => {
                     self.spend_on_deletion(name);
-                    if self.over_release(name, &instance) && by_command {
-                        self.ended.push((name.to_owned(), "it hangs, since it has deleted too many sets"));
-                        return self.kill(name);
-                    }
                     for link in self.links_from_source(name) {
-                        self.post(Packet::SetDeleted { link, instance: instance.clone(), by_command });
+                        self.post(Packet::SetDeleted { link, instance: instance.clone(), by_term });
                     }
                 }
                 Action::Stored(row) => self.rows.push(row),

@@ -5,6 +5,7 @@
 //! - `munge`: the client with MUNGE authentication.
 //! - `simulated`: the simulated daemon, compared with the wire recordings, measurements and hazards of real daemons.
 //! - `transcripts`: the simulated daemon, compared with the replies and states of three LDMS versions.
+//! - `responses`: the fields of the responses of real daemons.
 //! - `real`: the client against a real ldmsd. These tests are ignored by default.
 //! - `request`: the `ldmsd_request` program.
 //! - `local`: supervision of local daemons, with a script standing in for ldmsd.
@@ -17,6 +18,7 @@ mod real;
 mod recordings;
 mod replay;
 mod request;
+mod responses;
 mod simulated;
 mod status_replies;
 mod transcripts;

@@ -138,10 +138,9 @@ fn plugins_of_all_versions() {
 fn config_counter_and_version() {
     let counters: Vec<Option<u64>> = responses("prdcr", Verb::CfgCntr).iter().map(Response::config_counter).collect();
     assert_eq!(counters.last(), Some(&Some(16)));
-    let version = |recording| DaemonVersion::parse(&responses(recording, Verb::Version)[0].text()).ldmsd.unwrap();
+    let version = |recording| last::<DaemonVersion>(recording, Verb::Version).ldmsd;
     assert_eq!(version("daemon_status"), "4.5.1.210-279bd");
     assert_eq!(version("b45-version"), "4.5.3.2-348a8");
-    assert_eq!(version("b44-version"), "3.2.2.0");
 }
 
 #[test]
@@ -155,5 +154,4 @@ fn directory_with_sizes_and_hints() {
     }
     assert!(directory("dir-aggregator").iter().all(|set| set.origin == SetOrigin::Remote));
     assert_eq!(directory("dir-empty"), []);
-    assert_eq!(directory("dir-unprivileged-invalid-json").len(), 1);
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use maestro::config::model::Cluster;
 use maestro::config_store::{Tree, layout};
 use maestro::simulation::testbed::golden::compare;
+use maestro::util::hostlist;
 use proptest::prelude::*;
 
 use crate::{read, reference, text_of, users_example};
@@ -141,6 +142,24 @@ fn keys_from_python_maestro_parse_like_their_yaml() {
         let read = layout::read(&dump(case, version)).unwrap_or_else(|error| panic!("{case}: {error}"));
         assert_eq!(read, reference(case), "{case}");
     }
+}
+
+#[test]
+fn daemon_group_that_is_stored_as_a_list_is_read() {
+    let expand = |(key, value): (String, String)| match key.ends_with("/dmn_grp") {
+        true => {
+            let daemons = hostlist::expand(&value).unwrap().into_iter().enumerate();
+            daemons.map(|(index, daemon)| (format!("{key}/{index:06}"), daemon.to_string())).collect()
+        }
+        false => vec![(key, value)],
+    };
+    let tree: Tree = dump("basic-current", "current").into_iter().flat_map(expand).collect();
+    assert!(tree.keys().any(|key| key.ends_with("/dmn_grp/000001")));
+    let daemons = |cluster: Cluster| {
+        let producers = cluster.groups.values().flat_map(|group| group.producers.values());
+        producers.map(|producer| hostlist::expand(&producer.daemon_group).unwrap()).collect::<Vec<_>>()
+    };
+    assert_eq!(daemons(layout::read(&tree).unwrap()), daemons(reference("basic-current")));
 }
 
 /// The recorded trees of all cases, and the trees of the unusual cluster and the user example.

@@ -291,6 +291,33 @@ fn files_match_2024_python_maestro_except_listed_differences() {
 }
 
 #[test]
+fn settings_of_the_development_branch_are_written_with_a_note() {
+    let yaml = "
+daemons:
+  - names: top
+    hosts: top
+    endpoints: [ { ports: 411 } ]
+    command_perm: [ { name: [env, listen], perm: none }, { name: stream_publish, perm: all } ]
+aggregators: [ { daemons: top, prdcr_listen: [ { name: all, updaters: [ { interval: 1s } ] } ] } ]
+plugins: { csv: { name: store_csv, config: { path: /data, use_stdout: 1 } } }
+stores: { memory: { daemons: top, plugin: csv, container: all, schema: meminfo } }
+";
+    let cluster = std::sync::Arc::new(maestro::config::parse::read_cluster("site.yaml", yaml).0.unwrap());
+    let file = |version| StartupFiles::of(&cluster).for_version(version).file(&"top".into()).unwrap();
+    let current = file(Numbering::V45);
+    let noted = current.lines().zip(current.lines().skip(1)).filter(|(note, _)| note.contains("development branch"));
+    assert_eq!(
+        Vec::from_iter(noted.map(|(_, line)| line)),
+        [
+            "command_perm name=env,listen perm=none",
+            "command_perm name=stream_publish perm=all",
+            "config name=csv path=/data use_stdout=1"
+        ]
+    );
+    assert!(!commands(&file(Numbering::V44)).any(|line| line.contains("command_perm") || line.contains("use_stdout")));
+}
+
+#[test]
 fn commands_are_never_duplicated_since_that_stops_the_daemon() {
     for case in references() {
         let cluster = reference(&case);

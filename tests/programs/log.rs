@@ -26,6 +26,17 @@ async fn json_log_has_one_object_per_line() {
 }
 
 #[tokio::test]
+async fn options_of_the_python_maestro_append_the_log_to_a_file() {
+    let site = Site::without_daemons();
+    site.write_text("own.log", "earlier\n");
+    let options = ["-l", "own.log", "--loop_timeout", "15", "--benchmark", "times.json"];
+    let _maestro = site.maestro(&[&WITH_FILE[..], &options].concat());
+    let has_note = |log: &String| has_line_with(log, &["--loop_timeout", "ignored", "--probe-interval"]);
+    let read = async || std::fs::read_to_string(site.path("own.log")).ok().filter(has_note);
+    assert!(eventually("the log is in the file", TIMEOUT, read).await.starts_with("earlier\n"));
+}
+
+#[tokio::test]
 async fn json_lines_have_the_code_the_daemons_and_the_group() {
     let site = Site::start().await;
     let mut maestro = site.maestro(&[&WITH_FILE[..], &["--log-format", "json"]].concat());

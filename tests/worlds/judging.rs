@@ -1,12 +1,11 @@
 //! Tests the harness itself: it notices planted harm, and turns a failing scenario into a short file.
 
-use maestro::ldmsd::{Command, Verb};
+use maestro::ldmsd::Command;
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
 
 use crate::harness::clusters::{Layout, TREE, read};
 use crate::harness::faults::{Fault, FaultKind};
 use crate::harness::judgement::{Class, Judgement, Rule};
-use crate::harness::ldmsd_defects::LdmsdDefect;
 use crate::harness::loss_table::Event;
 use crate::harness::random_worlds::Draft;
 use crate::harness::replay::{as_file, shrink, split_file};
@@ -207,31 +206,4 @@ fn failing_scenario_shrinks_to_a_file_with_the_faults_that_matter() {
     assert!(forbids_restarts_of_top(&pasted).breaks(Rule::DaemonCrashed));
     assert!(pasted.slow.is_empty(), "{file}");
     assert_eq!(to_text(&pasted.faults), "- { at: 8.000001, until: 9.0, fault: Dead, on: [top] }\n");
-}
-
-#[test]
-fn crash_on_waking_is_accepted_and_counted() {
-    as_written("it waits for the stop of one producer");
-    let draining = || {
-        let mut world =
-            converged_on(LdmsVersion::Main, 1, read(&Shape { tops: 2, interval_us: SECOND_US, ..SHAPE }.yaml()));
-        world.drain(&name("top-1"));
-        world
-    };
-    // Worlds are deterministic, so a run without the hang gives the time of the handover's `prdcr_stop`.
-    let mut first = draining();
-    first.run_for(10 * SECOND_US);
-    first.skip_convergence_check();
-    let stop = first.history.commands.iter().find(|sent| sent.command.verb == Verb::PrdcrStop).unwrap();
-
-    let mut world = draining();
-    world.run_until(stop.at_us - 1);
-    world.hang(&stop.daemon);
-    world.run_for(SECOND_US / 2);
-    world.resume(&stop.daemon);
-
-    assert!(!world.is_up(&stop.daemon));
-    let judgement = judged(world);
-    judgement.assert_passes();
-    assert_eq!(judgement.ldmsd_defects, [(LdmsdDefect::CrashOnWaking, 1)].into());
 }

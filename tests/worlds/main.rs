@@ -23,6 +23,7 @@ mod simulator;
 mod stores;
 mod topology;
 mod totals;
+mod versions;
 mod wait_log;
 
 /// The large worlds spend a third of their time in the allocator of the C library.

@@ -214,23 +214,6 @@ fn set_copies_of_a_silent_producer_block_new_owners_until_it_is_stopped() {
 }
 
 #[test]
-fn early_stop_after_a_hang_crashes_a_development_branch_store() {
-    for imitation in ALL_VERSIONS {
-        for (waits_us, below) in [(10 * MS_US, false), (SECOND_US, false), (10 * MS_US, true)] {
-            let mut tree = Tree::new(imitation);
-            tree.0.hang("top");
-            tree.0.run_for(5 * SECOND_US);
-            tree.0.resume("top");
-            tree.0.run_for(waits_us);
-            tree.send(if below { "a" } else { "top" }, "prdcr_stop_regex regex=.*");
-            tree.0.run_for(SECOND_US);
-            let dies = imitation == LdmsVersion::Main && waits_us < SECOND_US;
-            assert_eq!(tree.0.daemon("top").is_none(), dies, "{imitation:?} {waits_us} {below}");
-        }
-    }
-}
-
-#[test]
 fn set_copy_hangs_on_4_4_when_another_producer_drops_a_set_of_its_name() {
     for imitation in ALL_VERSIONS {
         let mut tree = Tree::new(imitation);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::parse_json;
+use super::reading::json;
 use crate::config::model::MessagingService;
 use crate::ldmsd::status::{MessageStats, Received, StreamStats};
 use crate::ldmsd::{Command, Response, Verb};
@@ -20,7 +20,7 @@ pub fn command(service: MessagingService) -> Command {
 /// Parses the response to [`command`].
 pub fn parse(service: MessagingService, response: &Response) -> Option<BTreeMap<String, Received>> {
     match service {
-        MessagingService::Streams => parse_json(response).map(|StreamStats(streams)| streams),
-        MessagingService::Messages => parse_json(response).map(|MessageStats(tags)| tags),
+        MessagingService::Streams => json(Verb::StreamStatus, response).ok().map(|StreamStats(streams)| streams),
+        MessagingService::Messages => json(Verb::MsgStats, response).ok().map(|MessageStats(tags)| tags),
     }
 }

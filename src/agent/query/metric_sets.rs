@@ -1,9 +1,9 @@
 //! Queries the metric sets that an aggregator collects from its producers.
 
-use super::{parse_json, set_memory_command};
+use super::{Unreadable, reading, set_memory_command};
 use crate::agent::Collected;
-use crate::ldmsd::status::CollectedSet;
-use crate::ldmsd::{Attribute, Command, Response, Verb};
+use crate::ldmsd::status::{CollectedSet, FetchStats, PolicyStats};
+use crate::ldmsd::{Attribute, Command, Numbering, Response, Verb};
 use crate::util::Name;
 
 /// Returns the query for one metric set. The command does not name the producer, because ldmsd can never delete a
@@ -12,14 +12,18 @@ pub(in crate::agent) fn command_for_set(set: &str) -> Command {
     Command::new(Verb::PrdcrSetStatus).with(Attribute::Instance, set)
 }
 
-/// Parses the responses to [`command_for_set`], one for each of `names`.
+/// Parses the responses to [`command_for_set`], one for each of `names`. A set without a readable response does not
+/// count as queried.
 pub(in crate::agent) fn parse_named(names: Vec<String>, responses: &[Response]) -> Collected {
-    Collected { sets: parse_sets(responses.iter()), queried_sets: Some(names), ..Collected::default() }
+    let read = names.into_iter().zip(responses).filter_map(|(name, response)| Some((name, parse_sets([response])?)));
+    let (queried, sets): (Vec<String>, Vec<Vec<CollectedSet>>) = read.unzip();
+    Collected { sets: sets.into_iter().flatten().collect(), queried_sets: Some(queried), ..Collected::default() }
 }
 
-/// Parses responses to `prdcr_set_status`.
-pub(super) fn parse_sets<'r>(responses: impl Iterator<Item = &'r Response>) -> Vec<CollectedSet> {
-    responses.filter_map(parse_json::<Vec<CollectedSet>>).flatten().collect()
+/// Parses responses to `prdcr_set_status`. Returns `None` unless all are readable.
+pub(super) fn parse_sets<'r>(responses: impl IntoIterator<Item = &'r Response>) -> Option<Vec<CollectedSet>> {
+    let lists = responses.into_iter().map(|response| reading::json::<Vec<_>>(Verb::PrdcrSetStatus, response).ok());
+    Some(lists.collect::<Option<Vec<_>>>()?.into_iter().flatten().collect())
 }
 
 /// Returns the queries for all collected metric sets, and optionally for their memory, writes and fetches.
@@ -46,30 +50,51 @@ pub(in crate::agent) fn commands_for_all(
     commands
 }
 
-/// Parses the responses to [`commands_for_all`]. Returns `None` if the daemon did not list its sets.
-pub(in crate::agent) fn parse_all(commands: &[Command], responses: &[Response]) -> Option<Collected> {
-    let responses_to = |verb| commands.iter().zip(responses).filter(move |(command, _)| command.verb == verb);
-    let (_, sets) = responses_to(Verb::PrdcrSetStatus).next()?;
-    if sets.is_too_large() {
-        return Some(Collected { queried_sets: Some(Vec::new()), is_too_large: true, ..Collected::default() });
+/// Parses the responses to [`commands_for_all`].
+pub(in crate::agent) fn parse_all(commands: &[Command], responses: &[Response], numbering: Numbering) -> Collected {
+    let mut collected = Collected { queried_sets: Some(Vec::new()), ..Collected::default() };
+    for (command, response) in commands.iter().zip(responses).filter(|(_, response)| !response.is_daemon_busy()) {
+        let result = match command.verb {
+            Verb::DaemonStatus => continue,
+            Verb::StrgpPiStats => {
+                // The statistics are missing during the first seconds of a store.
+                let stats = command.get(Attribute::Name).map(Name::from).zip(response.json().ok());
+                collected.senders.extend(stats);
+                continue;
+            }
+            Verb::PrdcrSetStatus if response.is_too_large() => {
+                collected.is_too_large = true;
+                Ok(())
+            }
+            verb => add_response(&mut collected, verb, response, numbering),
+        };
+        collected.readings.push((command.verb, result));
     }
-    let senders = responses_to(Verb::StrgpPiStats)
-        .filter_map(|(command, response)| Some((command.get(Attribute::Name)?.into(), response.json().ok()?)));
-    Some(Collected {
-        sets: parse_json(sets)?,
+    if collected.queried_sets.is_some() {
+        // The statistics can be judged only beside the sets.
+        (collected.stored, collected.fetches) = (None, None);
+    }
+    collected
+}
 
-        memory: responses_to(Verb::SetStats).find_map(|(_, response)| parse_json(response)),
-        stored: responses_to(Verb::StoreTimeStats).find_map(|(_, response)| parse_json(response)),
-        fetches: responses_to(Verb::UpdateTimeStats).find_map(|(_, response)| parse_json(response)),
-        senders: senders.collect(),
-        ..Collected::default()
-    })
+fn add_response(all: &mut Collected, verb: Verb, response: &Response, numbering: Numbering) -> Result<(), Unreadable> {
+    match verb {
+        Verb::PrdcrSetStatus => (all.sets, all.queried_sets) = (reading::json(verb, response)?, None),
+        Verb::SetStats => all.memory = Some(reading::json(verb, response)?),
+        Verb::StoreTimeStats => {
+            all.stored = Some(reading::with(verb, response, |it| PolicyStats::read(it, numbering))?)
+        }
+        Verb::UpdateTimeStats => {
+            all.fetches = Some(reading::with(verb, response, |it| FetchStats::read(it, numbering))?);
+        }
+        _ => {}
+    }
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ldmsd::Numbering;
     use crate::ldmsd::hazards::HazardContext;
 
     #[test]

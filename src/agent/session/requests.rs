@@ -157,12 +157,12 @@ impl Session {
     }
 
     fn set_listing_request(&self, listing: &SetListing, now: MonoTime) -> Request {
-        let is_store_query_safe = self.hazards.check([&Command::new(Verb::StoreTimeStats)]).is_ok();
+        let is_safe = |verb| self.hazards.check([&Command::new(verb)]).is_ok();
         let commands = metric_sets::commands_for_all(
             !self.set_memory.as_ref().is_some_and(|reading| reading.is_current(&self.fingerprint, now)),
-            listing.include_stores && is_store_query_safe,
+            listing.include_stores && is_safe(Verb::StoreTimeStats),
             listing.include_fetches,
-            &listing.senders,
+            if is_safe(Verb::StrgpPiStats) { &listing.senders } else { &[] },
         );
         Request { purpose: Purpose::SetListing, commands }
     }

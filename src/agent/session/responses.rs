@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::exchange::{Exchange, Purpose};
 use super::set_memory::MemoryReading;
 use super::{ConnectionInfo, Session, Stage};
-use crate::agent::query::{StatusQuery, full_scope, metric_sets, probe};
+use crate::agent::query::{Fingerprint, StatusQuery, full_scope, metric_sets, probe};
 use crate::agent::{Collected, Observed, Report};
 use crate::ldmsd::status::SetInfo;
 use crate::ldmsd::{Response, Verb};
@@ -36,16 +36,14 @@ impl Session {
         let duration = now - sent_at;
         self.was_blocked = duration > self.settings.probe_deadline;
         if !matches!(purpose, Purpose::Probe { .. }) {
-            for (command, response) in batch.commands.iter().zip(&responses) {
-                self.hazards.learn(command, response);
-            }
+            self.hazards.learn(&batch.commands, &responses);
         }
         match purpose {
             Purpose::Probe { .. } if self.stage == Stage::FirstProbe => self.on_first_probe(&responses, duration, now),
             Purpose::Probe { sets } => self.on_probe(sets, &responses, duration, now),
             Purpose::SetListing => {
-                let mut collected =
-                    Collected { latency: duration, ..metric_sets::parse_all(&batch.commands, &responses)? };
+                let collected = metric_sets::parse_all(&batch.commands, &responses, self.connection.numbering);
+                let mut collected = Collected { latency: duration, ..collected };
                 if batch.commands.iter().any(|command| command.verb == Verb::SetStats) {
                     self.set_memory = Some(Box::new(MemoryReading::of(&collected, self.fingerprint.clone(), now)));
                 }
@@ -59,10 +57,13 @@ impl Session {
                 self.execution.as_mut()?.record_responses(&responses);
                 None
             }
-            Purpose::ReadBack(query) => {
-                self.on_read_back(&query, &responses, directory);
-                self.finish_order_if_done(now)
-            }
+            Purpose::ReadBack(query) => match query.parse(&responses, directory) {
+                Ok((observed, fingerprint)) => {
+                    self.on_read_back(&query, observed, fingerprint);
+                    self.finish_order_if_done(now)
+                }
+                Err(cause) => Some(self.on_unreadable(cause)),
+            },
         }
     }
 
@@ -119,9 +120,11 @@ impl Session {
         duration: Duration,
         now: MonoTime,
     ) -> Report {
-        let (mut observed, mut fingerprint) = query.parse(responses, directory);
+        let (mut observed, mut fingerprint) = match query.parse(responses, directory) {
+            Ok(parsed) => parsed,
+            Err(cause) => return self.on_unreadable(cause),
+        };
         observed.asked_at = observed.newest.is_some().then(|| now - duration);
-        self.is_version_known |= observed.version.is_some();
         self.is_startup_known |= observed.at_start.as_ref().is_some_and(|found| found.memory_kb.is_some());
         if !query.is_full() {
             // Commands since the last full query may have changed parts that this query did not cover. Keeping the old
@@ -150,9 +153,7 @@ impl Session {
         Report::Up { session, pid, addresses, numbering, observed: Box::new(observed) }
     }
 
-    fn on_read_back(&mut self, query: &StatusQuery, responses: &[Response], directory: Vec<SetInfo>) {
-        let (mut observed, mut fingerprint) = query.parse(responses, directory);
-        self.is_version_known |= observed.version.is_some();
+    fn on_read_back(&mut self, query: &StatusQuery, mut observed: Observed, mut fingerprint: Fingerprint) {
         let Some(execution) = &mut self.execution else { return };
         let max_expected_counter = self.fingerprint.cfg_cntr.map(|before| before + execution.command_count());
         if fingerprint.cfg_cntr > max_expected_counter && !query.is_counter_only() {

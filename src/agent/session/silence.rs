@@ -10,6 +10,7 @@ use super::{Session, Stage};
 use crate::agent::execution::is_slow;
 use crate::agent::query::lists_all_objects;
 use crate::agent::{Report, Silence};
+use crate::ldmsd::Command;
 use crate::report::DownCause;
 use crate::report::DownReason;
 use crate::util::MonoTime;
@@ -24,6 +25,9 @@ pub(crate) const LATE_REPLY_AGE: Duration = Duration::from_secs(1);
 
 /// The longest wait for an aggregator that may only be busy.
 pub(crate) const MAX_PATIENCE: Duration = Duration::from_secs(60);
+
+/// The longest wait for a plugin whose configuration has outlasted the usual timeout before.
+const SLOW_PLUGIN_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Which delay of the outstanding response has been reported to the controller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -131,12 +135,17 @@ impl Session {
         match self.reported_delay {
             ReportedDelay::OnTime => LATE_REPLY_AGE.min(response_timeout),
             ReportedDelay::Late => response_timeout,
-            ReportedDelay::Overdue => self.settings.timeout.max(at_least),
+            ReportedDelay::Overdue => self.settings.timeout.max(at_least).max(response_timeout),
         }
     }
 
     /// Returns how long a healthy daemon may take for the outstanding response.
     fn response_timeout(&self, exchange: &Exchange) -> Duration {
+        if self.execution.as_ref().is_some_and(|execution| execution.has_slow_plugin)
+            && exchange.awaited_command().is_some_and(Command::sets_up_plugin)
+        {
+            return SLOW_PLUGIN_TIMEOUT.max(self.settings.timeout);
+        }
         let is_slow_request = match exchange.awaited_command() {
             Some(command) => is_slow(command.verb) || lists_all_objects(command),
             // The directory lists all metric sets.
@@ -150,7 +159,7 @@ impl Session {
     }
 
     fn timeout_cause(&self, exchange: &Exchange) -> DownCause {
-        let awaited = exchange.awaited_command().map_or("dir", |command| command.verb.word());
-        DownCause::NoAnswer { command: Some(awaited.to_owned()), within: self.current_timeout(exchange) }
+        let awaited = exchange.awaited_command().map_or_else(|| "dir".to_owned(), Command::label);
+        DownCause::NoAnswer { command: Some(awaited), within: self.current_timeout(exchange) }
     }
 }

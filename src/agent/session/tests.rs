@@ -82,14 +82,19 @@ impl Fixture {
         let text = match command.verb {
             Verb::DaemonStatus => r#"{"state":"ready"}"#.to_owned(),
             Verb::CfgCntr => self.cfg_cntr.to_string(),
-            Verb::PrdcrStats => format!(r#"{{"connected_count":{}}}"#, self.connections),
+            Verb::PrdcrStats => {
+                let others = ["prdcr", "stopped", "disconnected", "connecting", "stopping", "standby", "set"];
+                let others = others.map(|kind| format!(r#""{kind}_count":0"#)).join(",");
+                format!(r#"{{"connected_count":{},{others}}}"#, self.connections)
+            }
             Verb::SetStats => {
                 self.memory_queries += 1;
-                r#"{"mem_total_kb":512,"mem_used_kb":12}"#.to_owned()
+                r#"{"active_count":1,"deleting_count":0,"mem_free_kb":500,"mem_total_kb":512,"mem_used_kb":12}"#
+                    .to_owned()
             }
             Verb::PrdcrSetStatus => {
-                let set =
-                    |state| format!(r#"{{"inst_name":"n/a","schema_name":"a","producer":"n","state":"{state}"}}"#);
+                let names = r#""inst_name":"n/a","schema_name":"a","producer":"n","origin":"n""#;
+                let set = |state| format!(r#"{{{names},"timestamp.sec":"0","timestamp.usec":"0","state":"{state}"}}"#);
                 format!("[{}]", self.set_state.map(set).unwrap_or_default())
             }
             _ => "[]".to_owned(),
@@ -146,7 +151,7 @@ fn start(producer: &str) -> ApplyRequest {
     let command = Command::new(Verb::PrdcrStartRegex).with(Attribute::Regex, producer);
     let change = Change::visible(Subject::ProducersStarted(producer.into()), vec![Step::from(command)]);
     let scope = Scope { producers: vec![producer.into()], ..Scope::default() };
-    ApplyRequest { session: SESSION, changes: [change].into(), scope, within: None }
+    ApplyRequest { session: SESSION, changes: [change].into(), scope, within: None, has_slow_plugin: false }
 }
 
 fn done(report: Report) -> (Vec<Outcome>, Observed) {
@@ -298,7 +303,7 @@ fn full_status_may_take_longer_than_a_probe() {
         fixture.respond_once();
     }
     assert!(is_awaited_for_14_s(&mut fixture));
-    assert!(fixture.respond_once().is_none());
+    assert!(matches!(fixture.respond_once(), Some(Report::Observed { .. })));
 }
 
 #[test]

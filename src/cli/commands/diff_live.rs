@@ -104,7 +104,7 @@ async fn query_daemons(rehearsal: &mut Rehearsal, clock: &Clock, bar: &Bar) -> u
         let Some((daemon, report)) = reports.next().await else { break };
         rehearsal.record(daemon, report, clock.now());
     }
-    targets.len() - rehearsal.unreachable().count()
+    targets.len() - rehearsal.unreachable().count() - rehearsal.unreadable().count()
 }
 
 fn lines(Takeover { changes, remarks }: &Takeover) -> String {

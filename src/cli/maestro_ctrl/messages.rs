@@ -4,12 +4,9 @@
 //! configuration from the output. A link of that name to `maestro_ctrl` replaces the Python program.
 
 use std::env;
-use std::fs::OpenOptions;
 use std::path::{Path, PathBuf};
 
-use anyhow::Context;
 use clap::{Args, ValueEnum};
-use nix::unistd::dup2_stderr;
 
 use crate::cli::LogLevel;
 
@@ -54,10 +51,7 @@ impl MessageOptions {
     /// # Errors
     /// The file cannot be opened.
     pub(super) fn open_log_file(&self) -> anyhow::Result<()> {
-        let Some(path) = &self.log_file else { return Ok(()) };
-        let opened = OpenOptions::new().append(true).create(true).open(path);
-        let redirected = opened.and_then(|file| Ok(dup2_stderr(file)?));
-        redirected.with_context(|| format!("cannot open the log file {}", path.display()))
+        self.log_file.as_deref().map_or(Ok(()), crate::cli::log::redirect_to_file)
     }
 }
 

@@ -7,6 +7,11 @@ use crate::util::{Interval, size};
 const LEVELS: [&str; 7] = ["QUIET", "DEBUG", "INFO", "WARNING", "ERROR", "CRITICAL", "DEFAULT"];
 const LOG_LEVEL_DESCRIPTION: &str = "a log level (QUIET, DEBUG, INFO, WARNING, ERROR or CRITICAL)";
 
+/// The option whose value is a list of `name=… perm=…`, each of which is a command of its own.
+pub(crate) const COMMAND_PERM: &str = "command_perm";
+pub(crate) const COMMAND_SEPARATOR: &str = "; ";
+const COMMAND_PERMS: [&str; 6] = ["none", "user", "ug", "all", "user_noroot", "ug_noroot"];
+
 /// The minimum interval of log rotation.
 pub(crate) const SHORTEST_ROTATION_US: i64 = 60_000_000;
 
@@ -21,6 +26,10 @@ pub(crate) fn expected(option: &str, value: &str) -> Option<&'static str> {
                 |word: &str| word.split_once('=').is_some_and(|(log, level)| !log.is_empty() && is_level(level));
             (value.split_whitespace().all(is_set), "a mapping of log names to levels, such as `{ store: DEBUG }`")
         }
+        COMMAND_PERM => (
+            value.split(COMMAND_SEPARATOR).all(is_command_perm),
+            "a list of mappings with `name` and `perm` (none, user, ug, all, user_noroot or ug_noroot)",
+        ),
         "log_rotation" => {
             let us = Interval::parse(value).ok().and_then(|interval| interval.us());
             (us.is_some_and(|us| us >= SHORTEST_ROTATION_US), "a duration of at least 1 minute, such as `1d`")
@@ -35,6 +44,13 @@ pub(crate) fn expected(option: &str, value: &str) -> Option<&'static str> {
         _ => return None,
     };
     (!is_valid).then_some(expected)
+}
+
+fn is_command_perm(words: &str) -> bool {
+    let Some((names, perm)) = words.strip_prefix("name=").and_then(|rest| rest.split_once(" perm=")) else {
+        return false;
+    };
+    !names.is_empty() && !names.contains(char::is_whitespace) && COMMAND_PERMS.contains(&perm)
 }
 
 /// Returns whether a value is a log level or a comma-separated list of levels.
@@ -53,6 +69,8 @@ mod tests {
             ("log_levels", "store"),
             ("log_levels", "store=loud"),
             ("log_rotation", "1s"),
+            ("command_perm", "name=env perm=0600"),
+            ("command_perm", "name=env perm=all; perm=none"),
             ("set_memory", "lots"),
             ("default_quota", "1.2.3"),
             ("worker_threads", "0"),

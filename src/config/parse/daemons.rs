@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use itertools::Itertools;
 
-use super::daemon_options::expected;
+use super::daemon_options::{COMMAND_PERM, COMMAND_SEPARATOR, expected};
 use super::endpoints::{EndpointEntry, EndpointReader, host_per_name};
 use super::environment::Environment;
 use super::workload::WorkloadEntry;
@@ -289,6 +289,7 @@ fn read_options(fields: &Fields<'_>, report: &Report) -> BTreeMap<String, String
         }
         let value = match entry.value.value() {
             Value::Absent => continue,
+            Value::Map(_) | Value::List(_) if *entry.key == *COMMAND_PERM => read_command_perms(&entry.value, report),
             Value::Map(_) => read_parameters(&entry.value, report),
             _ => text_of(&entry.value, &entry.key, report).map(str::to_owned),
         };
@@ -305,6 +306,29 @@ fn read_options(fields: &Fields<'_>, report: &Report) -> BTreeMap<String, String
         }
     }
     options
+}
+
+/// Turns `[{name: [env, listen], perm: none}, …]` into `name=env,listen perm=none; …`.
+fn read_command_perms(node: &Node, report: &Report) -> Option<String> {
+    let read = |entry: &Node| {
+        let fields = Fields::of(entry, "an entry of `command_perm`", report)?;
+        let mut words = BTreeMap::new();
+        for field in fields.others() {
+            let values = one_or_more(&field.value).iter().map(|value| text_of(value, &field.key, report));
+            let text = values.collect::<Option<Vec<&str>>>()?.join(",");
+            words.insert(field.key.to_string(), text.split(',').map(str::trim).join(","));
+        }
+        Some(words.iter().map(|(key, value)| format!("{key}={value}")).join(" "))
+    };
+    let entries: Vec<String> = one_or_more(node).iter().map(read).collect::<Option<_>>()?;
+    (!entries.is_empty()).then(|| entries.join(COMMAND_SEPARATOR))
+}
+
+fn one_or_more(node: &Node) -> &[Node] {
+    match node.value() {
+        Value::List(items) => items,
+        _ => std::slice::from_ref(node),
+    }
 }
 
 /// Turns `{uid: 0, perm: "777"}` into `perm=0777 uid=0`.

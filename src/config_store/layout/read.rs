@@ -12,7 +12,7 @@ use crate::config::model::{
 use crate::config::parse::plugins::PluginTable;
 use crate::config_store::tree::{self, Tree};
 use crate::util::shared::ShrinkToFit;
-use crate::util::{Name, Shared};
+use crate::util::{Name, Shared, hostlist};
 
 /// Reads a cluster as [`super::write()`] lays it out, or as either version of the Python maestro does.
 ///
@@ -228,7 +228,7 @@ fn read_producers(
         let producer = Producer {
             name: name.clone(),
             daemon: cursor.required("daemon")?.into(),
-            daemon_group: cursor.required("dmn_grp")?.into(),
+            daemon_group: read_daemon_group(&cursor)?,
             endpoint: cursor.text("endpoint").map_or_else(|| name.clone(), Name::from),
             updaters: theirs,
             ..cursor.record()?
@@ -236,6 +236,12 @@ fn read_producers(
         producers.insert(name, producer);
     }
     Ok((producers.dense(), advertised))
+}
+
+/// Reads the hostlist of a producer's daemons. With the parser of LDMS 4.5.4, the Python programs store it expanded.
+fn read_daemon_group(producer: &Cursor<'_>) -> Result<Name, LayoutError> {
+    let listed: Vec<&str> = producer.at("dmn_grp").children().filter_map(|(_, daemon)| daemon.leaf()).collect();
+    Ok(if listed.is_empty() { producer.required("dmn_grp")?.into() } else { hostlist::fold(&listed).into() })
 }
 
 /// Reads an updater, or the copy of one that is stored under a producer's etcd keys.

@@ -89,14 +89,3 @@ pub(in crate::controller) fn collectors<'a>(
         group.flat_map(|group| &group.aggregators).map(move |aggregator| (aggregator, producer))
     })
 }
-
-/// Returns whether an aggregator, or one downstream of it, can crash if a stop comes at the wrong moment.
-pub(in crate::controller) fn feeds_fragile_store(
-    site: &IndexedCluster,
-    views: &dyn DaemonViews,
-    aggregator: &Name,
-) -> bool {
-    let groups = site.groups_downstream_of([aggregator]).into_iter().filter_map(|name| site.cluster.groups.get(name));
-    let path = groups.flat_map(|group| &group.aggregators).chain([aggregator]);
-    path.filter_map(|name| views.observed(name)).any(|found| found.is_fragile_store())
-}

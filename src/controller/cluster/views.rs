@@ -1,6 +1,5 @@
 //! What a decision may read about any daemon, whichever maestro instance manages it.
 
-use crate::config::model::AggregatorGroup;
 use crate::config::model::Producer;
 use crate::controller::daemon::Boosts;
 use crate::controller::facts::contact::Contact;
@@ -46,12 +45,6 @@ pub(in crate::controller) trait DaemonViews {
     /// Returns the view of a daemon, if the daemon is up.
     fn up(&self, daemon: &Name) -> Option<&DaemonView> {
         self.of(daemon).filter(|view| view.contact.is_up())
-    }
-
-    /// On the development branch, a storing aggregator can crash if it stops another producer during a boost.
-    fn is_boost_safe(&self, group: &AggregatorGroup) -> bool {
-        let mut up = group.aggregators.iter().filter(|name| self.is_up(name)).filter_map(|name| self.observed(name));
-        group.stores.is_empty() || !up.any(|observed| observed.ldms.deletion_can_crash_store())
     }
 
     fn is_up(&self, daemon: &Name) -> bool {

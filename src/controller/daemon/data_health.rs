@@ -81,12 +81,19 @@ impl Reconciler {
         std::mem::replace(&mut self.view.is_stalled, is_stalled) != is_stalled
     }
 
-    /// Records whether the list of all metric sets exceeds the limit on a response. Returns whether that has changed.
-    pub(in crate::controller) fn set_listing_too_large(&mut self, is_too_large: bool) -> bool {
-        let has_changed = self.copies.is_too_large != is_too_large;
+    /// Records which responses of a survey were too large or unreadable. Returns whether that has changed.
+    pub(in crate::controller) fn record_readability(&mut self, survey: &Collected) -> bool {
+        let mut unreadable = self.copies.unreadable.clone();
+        for (verb, result) in &survey.readings {
+            match result {
+                Ok(()) => unreadable.remove(verb),
+                Err(cause) => unreadable.insert(*verb, cause.problem.clone()),
+            };
+        }
+        let has_changed = self.copies.is_too_large != survey.is_too_large || self.copies.unreadable != unreadable;
         if has_changed {
             self.copies = SetCopies::default();
-            self.copies.is_too_large = is_too_large;
+            (self.copies.is_too_large, self.copies.unreadable) = (survey.is_too_large, unreadable);
         }
         has_changed
     }

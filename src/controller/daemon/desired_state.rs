@@ -51,7 +51,8 @@ impl Reconciler {
         self.schedule_log_rotation(site, &mut config, outcome, now);
         self.adapt_to_version(&mut config, outcome);
         let version = self.observed.ldms_version(self.numbering);
-        let withheld = config.withhold_hazards(version, &self.observed, &self.last_applied);
+        let withheld =
+            config.withhold_hazards(version, self.observed.build.further_options(), &self.observed, &self.last_applied);
         config.policies.retain(|policy, _| suspected_policies.get(policy).is_none_or(|each| each.is_on_trial));
 
         config.stale_producers = self.moved_hosts.poll(&config, &self.observed, now.mono);
@@ -130,7 +131,7 @@ impl Reconciler {
         let mut warn = |setting: Unsupported| {
             outcome.events.extend(self.warnings.report_deviation(&self.target.daemon, setting));
         };
-        if self.observed.ldms.crashes_on_push() {
+        if self.observed.build.line.crashes_on_push() {
             for wanted in &mut config.updaters {
                 if matches!(wanted.mode, UpdaterMode::Push | UpdaterMode::OnChange) {
                     wanted.updater.mode = UpdaterMode::Pull;

@@ -16,6 +16,7 @@ use crate::report::catalog::daemon_settings::{
     DuplicateUpdaters, OptionNeedsRestart, PluginNeedsRestart, RemovalNeedsRestart, SetNamesWillChange,
     VariableNeedsRestart,
 };
+use crate::report::catalog::ldms_versions::CheckUnreadable;
 use crate::report::catalog::metric_sets::TooManySets;
 use crate::report::catalog::plugins::NoPlugins;
 use crate::report::catalog::storage::StoreNeedsRestart;
@@ -56,6 +57,7 @@ impl Reconciler {
         findings.extend(self.variables_needing_restart(config));
         findings.extend(self.slow_plugins(site));
         findings.extend(self.copies.is_too_large.then(|| Finding::new(|all| TooManySets { aggregators: all.places })));
+        findings.extend(self.unreadable_checks());
         findings.extend(self.clock.finding(self.name()));
         findings
     }
@@ -121,6 +123,13 @@ impl Reconciler {
             current: now.clone(),
             future: then.clone(),
         }))
+    }
+
+    fn unreadable_checks(&self) -> impl Iterator<Item = Finding> {
+        self.copies.unreadable.iter().map(|(&query, problem)| {
+            let problem = problem.clone();
+            Finding::new(move |all| CheckUnreadable { daemons: all.places, query, problem: problem.clone() })
+        })
     }
 
     fn ineffective_commands(&self) -> impl Iterator<Item = Finding> {

@@ -49,6 +49,7 @@ impl Reconciler {
             | Report::Metrics(_)
             | Report::Counts(_)
             | Report::Silence(_)
+            | Report::Unreadable { .. }
             | Report::Down { .. } => {}
         }
         event

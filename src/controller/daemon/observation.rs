@@ -156,7 +156,6 @@ impl Reconciler {
 
         outcome.has_new_advertisers |= before.is_none() && after.is_some_and(|after| after.is_advertised);
         let before = before.unwrap_or_default();
-        outcome.sets_deleted += after.map_or(0, |after| before.ready.saturating_sub(after.ready));
         let after = after.unwrap_or_default();
         outcome.set_count_changed |= after.offered != before.offered;
         let has_connected = after.is_connected && !before.is_connected;

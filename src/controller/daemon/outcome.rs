@@ -30,8 +30,6 @@ pub(in crate::controller) struct ObserveOutcome {
     pub(in crate::controller) has_begun_listening: bool,
     /// The daemon has just read a decomposition file, so maestro must read it too.
     pub(in crate::controller) has_loaded_decomposition: bool,
-    /// The number of ready metric sets that have disappeared from producers that are still to be collected.
-    pub(in crate::controller) sets_deleted: usize,
     /// The producers to which the daemon has connected since the previous report.
     pub(in crate::controller) connected: Vec<Name>,
     /// The advertised producers whose state has changed in a way that affects the plan.
@@ -85,6 +83,8 @@ pub(in crate::controller) struct ReconcileOutcome {
     /// All current findings (problems for the operator) of the daemon; `None` while it is changing, so that the
     /// previous findings stand.
     pub(in crate::controller) findings: Option<Vec<Finding>>,
+    /// The findings that hold while the order is in flight, in addition to the previous ones.
+    pub(in crate::controller) findings_of_order: Vec<Finding>,
     /// Set if no change is due, so that the checkpoint can record the daemon.
     pub(in crate::controller) checkpoint: Option<Activity>,
     /// The producers whose new addresses the resolver has returned only after a retry.

@@ -96,8 +96,13 @@ impl Reconciler {
             PollStep::Idle => {}
             PollStep::WaitUntil(deadline) => outcome.requeue_by(deadline),
             PollStep::Query(scope) => {
-                outcome.order =
-                    Some(ApplyRequest { session: self.session, changes: Arc::default(), scope, within: None });
+                outcome.order = Some(ApplyRequest {
+                    session: self.session,
+                    changes: Arc::default(),
+                    scope,
+                    within: None,
+                    has_slow_plugin: false,
+                });
             }
         }
         outcome.requeue_by(self.refresh.next_deadline());
@@ -176,8 +181,13 @@ impl Reconciler {
     }
 
     pub(super) fn add_query(&self, scope: Scope, outcome: &mut ReconcileOutcome) {
-        let query =
-            || ApplyRequest { session: self.session, changes: Arc::default(), scope: Scope::default(), within: None };
+        let query = || ApplyRequest {
+            session: self.session,
+            changes: Arc::default(),
+            scope: Scope::default(),
+            within: None,
+            has_slow_plugin: false,
+        };
         outcome.order.get_or_insert_with(query).scope.include(scope);
     }
 }

@@ -13,7 +13,7 @@ use crate::controller::facts::update_schedule::DELETION_WINDOW;
 use crate::controller::facts::update_schedule::ExactTiming;
 use crate::controller::sampling::{PluginStats, Restart};
 use crate::desired::{
-    Assignment, Change, DaemonConfig, DaemonPlugins, IndexedCluster, Withheld, changes,
+    Assignment, Change, DaemonConfig, DaemonPlugins, IndexedCluster, Subject, Withheld, changes,
     invalidate_message_subscriptions, samplers,
 };
 use crate::ldmsd::decomposition::Decompositions;
@@ -142,7 +142,9 @@ impl Reconciler {
         self.view.in_sync &= !is_changing;
         if !release.changes.is_empty() {
             self.record_store_starts(&release.changes, &config, now.mono);
-            outcome.order = Some(self.order_of(release.changes, &config));
+            outcome.findings_of_order = self.slow_configs.findings(&release.changes);
+            let has_slow_plugin = !outcome.findings_of_order.is_empty();
+            outcome.order = Some(ApplyRequest { has_slow_plugin, ..self.order_of(release.changes, &config) });
         } else if span == Some(Span::Brief) {
             outcome.checkpoint = Some(Activity::Busy);
             self.poll_boosts(outcome, now);
@@ -158,6 +160,7 @@ impl Reconciler {
                 let mut findings = self.findings(site, &config, withheld, incompatible_aggregators);
                 findings.extend(self.changed_decompositions(decompositions));
                 findings.extend(release.finding().into_iter().chain(self.gate.intents.finding(now.mono)));
+                findings.extend(release.variable_findings(&self.view.idle_policies));
                 outcome.findings = Some(findings);
             }
             self.poll(site, &assignment, outcome, now);
@@ -205,18 +208,20 @@ impl Reconciler {
 
     /// Returns the changes that lead to `config`, and those that restart interrupted plugins.
     fn needs(&mut self, config: &DaemonConfig, plugin_stats: &PluginStats, now: Now) -> Needs {
+        let changes = changes(config, &self.observed, &self.last_applied, self.numbering);
+        let lacks_variable = changes.iter().any(|change| matches!(change.subject, Subject::Environment(_)));
+        let may_reload = !lacks_variable && !self.gate.intents.is_overdue(now.mono);
         let mut restarts = Vec::new();
-        let start_is_safe = self.observed.start_is_safe();
+        let start_is_safe = self.observed.build.start_is_safe();
         for PluginFault { plugin, fault, .. } in self.faults(plugin_stats) {
             if !fault.is_interruption() {
                 continue;
             }
             let Some(restart) = self.sampling.decide_restart(&plugin, fault, start_is_safe, now.mono) else { continue };
             let plugins = DaemonPlugins::new(config, &self.observed, &self.last_applied, self.numbering);
-            let should_reload = restart == Restart::Reload && !self.gate.intents.is_overdue(now.mono);
-            restarts.extend(plugins.restart(&plugin, should_reload));
+            restarts.extend(plugins.restart(&plugin, restart == Restart::Reload && may_reload));
         }
-        Needs { changes: changes(config, &self.observed, &self.last_applied, self.numbering), restarts }
+        Needs { changes, restarts }
     }
 
     pub(super) fn has_overdue_stops(&self) -> bool {
@@ -227,7 +232,7 @@ impl Reconciler {
         let scope = read_back::read_back_scope(&changes, config, &self.observed);
         // A deletion that is delayed on its way could run into the next tick.
         let within = (changes.iter().any(Change::deletes_sets) && !self.has_overdue_stops()).then_some(DELETION_WINDOW);
-        ApplyRequest { session: self.session, changes: changes.into(), scope, within }
+        ApplyRequest { session: self.session, changes: changes.into(), scope, within, has_slow_plugin: false }
     }
 
     /// Publishes that the daemon has had all changes that can be sent now, and the weights of its sets

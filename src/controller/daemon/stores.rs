@@ -78,7 +78,7 @@ impl Reconciler {
 
     /// Returns the policies for which the daemon reports sent rows, by the names that the daemon knows.
     pub(in crate::controller) fn reporting_senders(&self) -> Vec<Name> {
-        if !self.observed.ldms.reports_sent_rows() {
+        if !self.observed.build.has_development_verbs() {
             return Vec::new();
         }
         let policies = self.running_policies_with_property(PluginProperty::ReportsSentRows);

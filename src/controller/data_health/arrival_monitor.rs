@@ -47,9 +47,9 @@ use crate::controller::facts::refusing_policies::RefusedSets;
 use crate::controller::facts::subscriptions::services_to_query;
 use crate::controller::facts::view::{MAX_SETS_FOR_STORE_QUERY, offered_sets};
 use crate::controller::state::{ClusterState, Connection};
+use crate::ldmsd::Observation;
 use crate::ldmsd::codec::MetricList;
 use crate::ldmsd::status::FetchStats;
-use crate::ldmsd::{Observation, StoreStatistics};
 use crate::report::status::DerivedContainer;
 use crate::report::{ClusterEvent, ConditionId, Endings};
 use crate::util::time::{earlier, times};
@@ -306,7 +306,7 @@ impl ArrivalMonitor {
     /// Returns whether an aggregator's store statistics are due, and if so records that they are being queried.
     fn start_store_query(&mut self, aggregator: &Name, observed: &Observation, now: MonoTime) -> bool {
         let sets = offered_sets(observed);
-        let is_by_set = observed.ldms.store_statistics() == StoreStatistics::BySet;
+        let is_by_set = observed.build.has_store_statistics_by_set();
         if observed.policies.is_empty() || sets == 0 || (is_by_set && sets > MAX_SETS_FOR_STORE_QUERY) {
             return false;
         }

@@ -183,7 +183,8 @@ fn sets_one_second_later(copies: &SetCopies) -> Vec<CollectedSet> {
 fn store_problems(stored_of_others: impl Fn(u64) -> Option<StoredSet>) -> Vec<MissingSets> {
     let mut fixture = Fixture::replay("good");
     let copies = fixture.copies.get_mut(&Name::from("top")).unwrap();
-    let policy_status = r#"[{"name":"meminfo","schema":"meminfo","state":"RUNNING"}]"#;
+    let policy_status = r#"[{"name":"meminfo","plugin":"store_csv","container":"c","schema":"meminfo","state":"RUNNING",
+        "regex":"-","decomp":"-","flush":"0","producers":[],"metrics":[]}]"#;
     let policies = Observation::policies_from(serde_json::from_str(policy_status).unwrap());
     for second in 1..=4 {
         let sets = sets_one_second_later(copies);

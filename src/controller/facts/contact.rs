@@ -12,6 +12,8 @@ pub(in crate::controller) enum Contact {
     #[default]
     Unknown,
     Responding,
+    /// The daemon responds, but maestro cannot read its state. An aggregator keeps its producers, and gets no others.
+    Unreadable,
     /// The reply of an aggregator is late. It may be busy or cut off from maestro, and keeps its producers.
     Silent(Box<Suspect>),
     /// The daemon is down, but may still hold its connections. Has the silence in which an aggregator failed.
@@ -37,7 +39,7 @@ impl Contact {
 
     pub(in crate::controller) fn health(&self) -> Health {
         match self {
-            Contact::Unknown => Health::Unknown,
+            Contact::Unknown | Contact::Unreadable => Health::Unknown,
             Contact::Responding | Contact::Silent(_) => Health::Up,
             Contact::Hung(_) | Contact::Gone => Health::Down,
         }
@@ -50,6 +52,10 @@ impl Contact {
 
     pub(in crate::controller) fn is_down(&self) -> bool {
         self.health() == Health::Down
+    }
+
+    pub(in crate::controller) fn is_unreadable(&self) -> bool {
+        matches!(self, Contact::Unreadable)
     }
 
     /// Returns whether the daemon is down, and its peers may not know that.

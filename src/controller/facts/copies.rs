@@ -14,12 +14,14 @@ use super::sender_progress::SenderProgress;
 use super::store_progress::StoreProgress;
 use crate::agent::Collected;
 use crate::config::model::{PolicyFilter, SetIdentity, Ticks};
+use crate::ldmsd::Verb;
 use crate::ldmsd::observation::ObservedPolicy;
 use crate::ldmsd::status::{CollectedSet, PolicyStats, SenderStats, SetMemory, SetState, StoredSet};
 use crate::ldmsd::timing::FETCH_TIME;
 use crate::util::Name;
 use crate::util::shared::ShrinkToFit;
 use crate::util::time::{MonoTime, WallTime};
+use litemap::LiteMap;
 
 /// A set is late if it has had no new sample for two periods plus this margin.
 const LATE_MARGIN: Duration = Duration::from_secs(5);
@@ -189,6 +191,8 @@ pub(crate) struct SetCopies {
     pub polled_at: Option<MonoTime>,
     /// The last listing of all sets exceeded the limit on a response, so nothing is known about them.
     pub(crate) is_too_large: bool,
+    /// The queries of a survey whose latest responses were unreadable, each with the problem.
+    pub(crate) unreadable: LiteMap<Verb, String>,
     /// The stored samples of each running storage policy, by policy name and set name.
     pub(in crate::controller) store_progress: BTreeMap<Name, HashMap<Arc<str>, StoreProgress>>,
     /// Whether the daemon reports the stored samples of each set, rather than one total per policy.

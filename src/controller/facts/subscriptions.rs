@@ -22,7 +22,7 @@ pub(in crate::controller) fn services_to_query(
 ) -> Vec<MessagingService> {
     let is_used = |service: &MessagingService| subscriptions.iter().any(|subscription| service.carries(subscription));
     let is_safe =
-        |service: &MessagingService| *service == MessagingService::Streams || observed.survives_message_statistics();
+        |service: &MessagingService| *service == MessagingService::Streams || observed.build.has_message_statistics();
     MessagingService::ALL.into_iter().filter(is_used).filter(is_safe).collect()
 }
 
@@ -71,6 +71,7 @@ fn arrivals_of(kind: SubscriptionKind, subscribed: &str, received: &BTreeMap<Str
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ldmsd::Build;
     use crate::ldmsd::LdmsVersion;
     use crate::util::WallTime;
 
@@ -125,13 +126,19 @@ mod tests {
     #[test]
     fn only_services_that_are_subscribed_to_and_survive_it_are_queried() {
         let queried = |subscriptions: &[Subscription], ldms, version: &str| {
-            services_to_query(subscriptions, &Observation { ldms, version: version.into(), ..Observation::default() })
+            services_to_query(
+                subscriptions,
+                &Observation { build: Build::of(Some(ldms), version.into()), ..Observation::default() },
+            )
         };
-        assert_eq!(queried(&[], LdmsVersion::Main, "4.5.1.210-279bd"), []);
-        assert_eq!(queried(&[tag("io")], LdmsVersion::Main, "4.5.1.210-279bd"), [MessagingService::Messages]);
-        for (ldms, version) in
-            [(LdmsVersion::V44, ""), (LdmsVersion::V45, "4.5.3"), (LdmsVersion::Main, "4.5.1.99-abcde")]
-        {
+        assert_eq!(queried(&[], LdmsVersion::Main, "4.5.1.333-d983"), []);
+        assert_eq!(queried(&[tag("io")], LdmsVersion::Main, "4.5.1.333-d983"), [MessagingService::Messages]);
+        for (ldms, version) in [
+            (LdmsVersion::V44, ""),
+            (LdmsVersion::V45, "4.5.3"),
+            (LdmsVersion::Main, "4.5.1.99-abcde"),
+            (LdmsVersion::Main, "4.6.0"),
+        ] {
             assert_eq!(queried(&[stream("io"), tag("io")], ldms, version), [MessagingService::Streams], "{version}");
         }
     }

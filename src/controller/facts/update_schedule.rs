@@ -162,8 +162,7 @@ impl UpdateSchedule {
 
     /// Returns the ticks of all updaters that fetch a daemon's sets, on any level.
     ///
-    /// The sets may be deleted only between these ticks. On the development branch, a storing daemon crashes if a set
-    /// is deleted while it is fetching that set ([`crate::ldmsd::operations::deadly`]).
+    /// The sets may be deleted only between these ticks. Otherwise, a sample on its way to a store can be lost.
     pub(in crate::controller) fn ticks_affecting(&self, relations: &Relations, daemon: &Name) -> BTreeSet<Ticks> {
         let own = relations.group_of(daemon).into_iter();
         let groups = own.chain(relations.groups_above(daemon));

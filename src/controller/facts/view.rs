@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use super::contact::Contact;
 use super::responsiveness::Responsiveness;
 use crate::controller::facts::refusing_policies::RefusingPolicies;
+use crate::ldmsd::Observation;
 use crate::ldmsd::status::SetMemory;
-use crate::ldmsd::{Observation, StoreStatistics};
 use crate::placement::{Load, Weight};
 use crate::report::DownReason;
 use crate::report::status::{DerivedContainer, Subscribed};
@@ -104,6 +104,9 @@ pub struct SourceView {
     /// The daemon has reached its desired state since it came up, apart from changes that it refuses.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_configured: bool,
+    /// The daemon responds, but maestro cannot read its state.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unreadable: bool,
     /// When the daemon's stream or message service was last enabled, if aggregators may already have connected without
     /// it.
     #[serde(rename = "services_since_us", default, with = "timestamp", skip_serializing_if = "Option::is_none")]
@@ -342,9 +345,9 @@ pub(in crate::controller) fn offered_sets(observed: &Observation) -> usize {
     observed.producers.values().map(|producer| producer.sets.len()).sum()
 }
 
-/// Returns whether an aggregator reports for each metric set whether it is stored.
-pub(in crate::controller) fn reports_rows_by_set(observed: &Observation) -> bool {
-    observed.ldms.store_statistics() == StoreStatistics::BySet && offered_sets(observed) <= MAX_SETS_FOR_STORE_QUERY
+/// Returns whether an aggregator reports for each metric set whether it reaches a store.
+pub(in crate::controller) fn reports_stores_by_set(observed: &Observation) -> bool {
+    observed.build.has_store_statistics_by_set() && offered_sets(observed) <= MAX_SETS_FOR_STORE_QUERY
 }
 
 #[cfg(test)]

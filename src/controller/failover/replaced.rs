@@ -55,6 +55,7 @@ impl ReplacedAggregators {
             // A crash closes the downstream connection too, so no stale copies remain.
             Contact::Gone => false,
             Contact::Hung(_) | Contact::Unknown => !planner.has_work(aggregator),
+            Contact::Unreadable => self.names.contains(aggregator),
         }
     }
 }

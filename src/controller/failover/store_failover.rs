@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use super::slow_stores::SlowStores;
 use crate::config::model::AggregatorGroup;
-use crate::controller::cluster::downstream::feeds_fragile_store;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::facts::drains::{DrainCause, StoreFailure};
 use crate::controller::facts::refusing_policies::REFUSAL_GRACE;
@@ -34,12 +33,12 @@ impl StoreFailover {
     }
 
     /// Records that a daemon has failed by its silence. A slow store does that, and its stop can still be in time by
-    /// chance. The development branch gets no trial, because the stop that completes a drain could crash it.
+    /// chance.
     pub(in crate::controller) fn on_silent_failure(&mut self, state: &ClusterState, daemon: &Name, now: MonoTime) {
         let Some(group) = state.site.group_of(daemon).filter(|group| !group.stores.is_empty()) else { return };
         let is_up = |member: &Name| state.daemons.up(member).is_some();
         let has_partner = group.aggregators.iter().any(|member| member != daemon && is_up(member));
-        if is_up(daemon) && has_partner && !feeds_fragile_store(&state.site, &state.daemons, daemon) {
+        if is_up(daemon) && has_partner {
             self.slow_stores.begin_trial(daemon, now);
         }
     }

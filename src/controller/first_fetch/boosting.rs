@@ -232,7 +232,6 @@ fn for_new_owner(
 fn for_trailing_sets(state: &ClusterState, moving: &Moving, served_until: Option<WallTime>) -> Option<BoostRequest> {
     let Moving { from, to, producers } = moving;
     let intervals = state.schedule.intervals(state.site.relations.group_of(to)?);
-    let is_boost_safe = state.daemons.is_boost_safe(state.site.group_of(to)?);
     let (mut trailing, mut sets) = (BTreeSet::new(), SchemasBySet::new());
     let is_boosted = |producer: &Name| {
         let has_been =
@@ -245,8 +244,8 @@ fn for_trailing_sets(state: &ClusterState, moving: &Moving, served_until: Option
         let ready: BTreeSet<&str> = on_owner.into_iter().flat_map(|found| found.ready_sets()).collect();
         let is_trailing = |(name, schema): &(String, String)| {
             let set = SetIdentity { name, schema };
-            intervals.is_trailing(producer, set, is_boost_safe)
-                || (is_boost_safe && intervals.follows_unknown_hint(producer, set) && !ready.contains(name.as_str()))
+            intervals.is_trailing(producer, set, true)
+                || (intervals.follows_unknown_hint(producer, set) && !ready.contains(name.as_str()))
         };
         for (name, schema) in offered.filter(is_trailing) {
             trailing.insert(producer.clone());

@@ -41,9 +41,25 @@ pub(super) fn adopt(state: &mut GroupState, context: PlanContext<'_>) {
             state.standbys.insert(producer.clone(), standby.aggregator.clone());
         }
     }
+    leave_rest_to_unreadable(state, context);
     if state.homes.is_empty() && !state.owners().is_empty() && !context.is_weighed && context.group.listeners.is_empty()
     {
         state.homes = infer_homes(state.owners(), context);
+    }
+}
+
+/// Assumes that the unreadable aggregators collect the producers that run nowhere else. If none runs anywhere else, the
+/// group may be new, and a duplicate is better than a loss.
+fn leave_rest_to_unreadable(state: &mut GroupState, context: PlanContext<'_>) {
+    let unreadable: Vec<Name> = context.unreadable().cloned().collect();
+    if unreadable.is_empty() || state.owners().is_empty() {
+        return;
+    }
+    let rest = context.group.collected_producers().filter(|producer| !state.owners().contains_key(*producer));
+    let capacity = |name: &Name| Aggregator::of(context.site.cluster.workload_of(name).weight.percent(), true);
+    for (producer, block) in blocks_by_capacity(&rest.cloned().collect::<Vec<_>>(), &unreadable, capacity) {
+        let owner = state.homes.get(&producer).filter(|home| unreadable.contains(home)).cloned().unwrap_or(block);
+        state.adopt(&producer, &owner);
     }
 }
 

@@ -165,7 +165,7 @@ fn add_handovers(assignments: &mut Assignments, state: &GroupState, context: Pla
             }
             assignment.awaited.insert(producer.clone());
             assignment.has_overdue_stops |= handover.is_stopping()
-                && (overdue_stops::is_forced(state, context, key) || has_missed_gaps(context, from, handover));
+                && (overdue_stops::is_overdue(state, context, key) || has_missed_gaps(context, handover));
         }
         for (successor, owner) in state.successors(context.group, producer) {
             if let Some(assignment) = assignments.get_mut(owner) {

@@ -21,12 +21,19 @@ const DOWNSTREAM_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 impl GroupPlanner {
     /// Returns whether all samplers have reported the weights of their metric sets, or have had the time to do so.
+    /// An unreadable sampler is still being collected, so a guess of its weight must move nothing.
     pub(in crate::controller) fn has_weights(&self, context: PlanContext<'_>) -> bool {
         // Another maestro instance may not have published the weights of its samplers yet.
         let is_awaited = |daemon: &Name| context.views.of(daemon).is_none() && context.site.cluster.is_managed(daemon);
+        let is_unreadable = |daemon: &Name| {
+            context.views.of(daemon).is_some_and(|view| view.source.is_unreadable && view.source.sets.is_none())
+        };
         let mut samplers = context.group.producers.values().map(|producer| &producer.daemon);
-        self.placed_at.is_some_and(|placed_at| context.now.mono >= placed_at + WEIGHTS_TIMEOUT)
-            || (are_weights_known(context) && !samplers.any(is_awaited))
+        if self.placed_at.is_some_and(|placed_at| context.now.mono >= placed_at + WEIGHTS_TIMEOUT) {
+            !samplers.any(is_unreadable)
+        } else {
+            are_weights_known(context) && !samplers.any(is_awaited)
+        }
     }
 
     /// Returns the input of the placement algorithm.

@@ -97,13 +97,17 @@ impl<'a> Diagnosis<'a> {
         if self.is_collected(name) || self.has_nothing_to_collect(name) {
             return None;
         }
+        let owner = self.planner.state.owners().get(name);
+        if context.unreadable().any(|member| owner.is_none_or(|owner| owner == member)) {
+            return Some(Problem { why: UncollectedReason::Unknown, aggregator: owner, since: self.group_since() });
+        }
         let aggregators = &context.group.aggregators;
         if aggregators.iter().all(|aggregator| context.views.contact(aggregator).is_down()) {
             let last_failure = aggregators.iter().filter_map(|aggregator| context.views.of(aggregator)?.since).max();
             let since = last_failure.unwrap_or(self.group_since());
             return Some(Problem { why: UncollectedReason::NoAggregator, aggregator: None, since });
         }
-        let Some(owner) = self.planner.state.owners().get(name).filter(|owner| context.views.is_up(owner)) else {
+        let Some(owner) = owner.filter(|owner| context.views.is_up(owner)) else {
             let since = self.planner.takeovers.failed_at(name).unwrap_or(self.expected_since(context.daemon_of(name)));
             return Some(Problem { why: UncollectedReason::NotPlanned, aggregator: None, since });
         };
@@ -276,6 +280,7 @@ impl<'a> Diagnosis<'a> {
         let is_source_suspected = || is_lasting && self.planner.blockages.points_to_source(name, context);
         match (context.group.producers.get(name), &problem.why) {
             _ if self.planner.restarts.since(name).is_some() => Some(CollectionObstacle::KeepsRestarting),
+            (_, UncollectedReason::Unknown) => Some(CollectionObstacle::AggregatorUnreadable),
             (Some(Producer { kind: ProducerKind::Advertised, .. }), UncollectedReason::NotPlanned) => {
                 (self.planner.is_placed() && !is_visible()).then_some(CollectionObstacle::NotAdvertisedToLiveAggregator)
             }

@@ -6,7 +6,7 @@ use super::{GroupPlanner, adoption, balancer};
 use crate::agent::MAX_PATIENCE;
 use crate::config::model::Producer;
 use crate::controller::cluster::downstream::collectors;
-use crate::controller::facts::contact::Health;
+use crate::controller::facts::contact::Contact;
 use crate::controller::facts::update_schedule::TICK_MARGIN;
 use crate::controller::facts::view::CollectionState;
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
@@ -34,7 +34,7 @@ impl GroupPlanner {
             return Vec::new();
         }
         let unknown =
-            context.group.aggregators.iter().filter(|name| context.views.contact(name).health() == Health::Unknown);
+            context.group.aggregators.iter().filter(|name| matches!(context.views.contact(name), Contact::Unknown));
         unknown.filter(|name| context.checkpoint.record_of(name).is_some()).cloned().collect()
     }
 
@@ -83,7 +83,8 @@ impl GroupPlanner {
 
     /// Returns until when the first placement waits for one aggregator; `None` if its state is known.
     fn awaited_until(&self, context: PlanContext<'_>, aggregator: &Name) -> Option<MonoTime> {
-        let view = context.views.of(aggregator).filter(|view| !view.contact.is_up())?;
+        let view =
+            context.views.of(aggregator).filter(|view| !view.contact.is_up() && !view.contact.is_unreadable())?;
         if view.is_being_queried {
             // The timeouts of its agent end the query.
             return Some(context.now.mono + context.settings.agents.probe_interval);

@@ -128,7 +128,7 @@ pub(super) fn change_owners(
 
     // The regular updaters would need two ticks for the sets of a starting group. Later, each aggregator boosts new
     // sets in batches.
-    let may_be_slow = context.intervals().has_unknown_hints() && context.views.is_boost_safe(context.group);
+    let may_be_slow = context.intervals().has_unknown_hints();
     if (context.intervals().all_arrived_after() > MAX_FAST_INTERVAL || may_be_slow) && !state.has_delivered {
         outcome.moved.extend(first_starts.into_grouped().map(|moving| (MovePhase::Starting, moving)));
     }
@@ -152,8 +152,7 @@ pub(super) fn begins_with_boost(context: PlanContext<'_>) -> bool {
 /// and messages of a producer.
 pub(super) fn needs_boost(context: PlanContext<'_>) -> bool {
     let pushes = context.group.has_push_updater();
-    context.intervals().leading_interval() > MAX_FAST_INTERVAL
-        || ((pushes || !context.group.subscriptions.is_empty()) && context.views.is_boost_safe(context.group))
+    context.intervals().leading_interval() > MAX_FAST_INTERVAL || pushes || !context.group.subscriptions.is_empty()
 }
 
 /// Returns why a producer must stay on `from` for now; `None` if its move may begin.

@@ -113,7 +113,7 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
             }
             Step::Stop { may_race } => {
                 state.stop_previous(&key, may_race);
-                if !is_planned && overdue_stops::is_forced(state, context, &key) {
+                if !is_planned && overdue_stops::is_overdue(state, context, &key) {
                     outcome.slow_stores.insert(key.from.clone());
                 }
                 let is_exact = has_delivered(context, &key, is_planned) && !has_new_link(state, context, &key);
@@ -231,10 +231,9 @@ pub(super) fn handover_timeout(context: PlanContext<'_>) -> Duration {
 
 /// Returns whether a stop waits no longer for a gap between ticks. Below one second, the gaps are so short that a maestro
 /// with little CPU time can miss them all, and no move is exact anyway. The other half of the timeout is for the stop.
-pub(super) fn has_missed_gaps(context: PlanContext<'_>, from: &Name, handover: &Handover) -> bool {
+pub(super) fn has_missed_gaps(context: PlanContext<'_>, handover: &Handover) -> bool {
     context.now.mono >= handover.timed_since + HANDOVER_TIMEOUT / 2
         && context.schedule.handover_interval(context.name) < SETTLING_TIME
-        && !downstream::feeds_fragile_store(context.site, context.views, from)
 }
 
 /// Returns how long the sets of a newly started producer take from being ready to their first update.
@@ -290,7 +289,7 @@ fn next_step(
     updaters: &[Option<Coverage>],
 ) -> Step {
     let Some(previous) = context.views.running(&key.from, &key.producer) else { return Step::Finish };
-    let is_forced = overdue_stops::is_forced(state, context, key);
+    let is_forced = overdue_stops::is_overdue(state, context, key);
     let is_unreachable = context.views.contact(&key.from).has_timed_out() && !is_forced;
     let Phase::Overlapping { asked_downstream_at } = handover.phase else {
         return if is_unreachable { Step::Withdraw } else { Step::Wait(Wait::open_ended(Hold::Stop)) };
@@ -330,7 +329,7 @@ fn next_step(
         let up_since = context.views.up(&key.from).and_then(|view| view.since).unwrap_or_default();
         let catch_up = up_since + TICK_MARGIN - context.now.mono;
         let delay = catch_up + until_deletion_is_safe(context.now.wall + catch_up, &ticks, 0);
-        return if delay.is_zero() || has_missed_gaps(context, &key.from, handover) {
+        return if delay.is_zero() || has_missed_gaps(context, handover) {
             Step::Stop { may_race: false }
         } else {
             Step::wait(Hold::Tick, context.now.mono + delay)

@@ -17,7 +17,7 @@ pub(super) fn track(state: &mut GroupState, context: PlanContext<'_>) {
             if context.views.running(owner, successor).is_some() {
                 let links = contested_links(context, owner, [&key.from].into_iter());
                 let keeps_entries = |name: &Name| {
-                    context.views.observed(name).is_some_and(|found| found.ldms.keeps_contested_entries())
+                    context.views.observed(name).is_some_and(|found| found.build.line.keeps_contested_entries())
                 };
                 affected.extend(
                     links.iter().filter(|link| keeps_entries(link.aggregator)).map(|link| link.upstream.clone()),

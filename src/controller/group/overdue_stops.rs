@@ -1,11 +1,9 @@
 //! Finds the storing aggregators that keep missing the moment for a stop, and so store rows a second time.
 //!
-//! A slow store always has a request outstanding, so no stop reaches it between two ticks. A released LDMS survives a
-//! stop at any time, but the development branch may crash ([`crate::ldmsd::operations::deadly`]).
+//! A slow store always has a request outstanding, so no stop reaches it between two ticks.
 
 use super::plan::PlanContext;
 use super::state::{GroupState, HandoverKey, Overlap};
-use crate::controller::cluster::downstream::feeds_fragile_store;
 use crate::controller::facts::contact::Contact;
 use crate::ldmsd::timing::SETTLING_TIME;
 use crate::util::{Name, NameSet};
@@ -25,13 +23,9 @@ pub(super) fn track(state: &mut GroupState, context: PlanContext<'_>) {
     }
 }
 
-/// Returns whether the stop that ends a handover goes out regardless of the ticks.
-pub(super) fn is_forced(state: &GroupState, context: PlanContext<'_>, key: &HandoverKey) -> bool {
-    is_overdue(state, context, key) && !feeds_fragile_store(context.site, context.views, &key.from)
-}
-
-/// Each interval has one moment, so several delays within a long tick are only one miss.
-fn is_overdue(state: &GroupState, context: PlanContext<'_>, key: &HandoverKey) -> bool {
+/// Returns whether the stop that ends a handover goes out regardless of the ticks. Each interval has one moment, so
+/// several delays within a long tick are only one miss.
+pub(super) fn is_overdue(state: &GroupState, context: PlanContext<'_>, key: &HandoverKey) -> bool {
     let Some((overlap, view)) = state.overlaps.get(&key.from).zip(context.views.of(&key.from)) else { return false };
     let patience = MAX_MISSES * context.schedule.handover_interval(context.name).max(SETTLING_TIME);
     let has_long_been_ready = |(producer, owner): (&Name, &Name)| {

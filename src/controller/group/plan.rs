@@ -56,6 +56,11 @@ impl<'a> PlanContext<'a> {
         self.group.aggregators.iter().filter_map(move |name| Some((name, self.views.up(name)?)))
     }
 
+    /// Returns the aggregators of the group whose state maestro cannot read.
+    pub(in crate::controller) fn unreadable(self) -> impl Iterator<Item = &'a Name> {
+        self.group.aggregators.iter().filter(move |name| self.views.contact(name).is_unreadable())
+    }
+
     /// Returns whether all storage policies that work on an aggregator, and more, work on another member.
     pub(in crate::controller) fn lacks_policies(self, aggregator: &Name) -> bool {
         let failing = |view: &'a DaemonView| view.failing_policies().collect::<BTreeSet<_>>();

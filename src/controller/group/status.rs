@@ -10,7 +10,7 @@ use crate::config::model::Exemption;
 use crate::controller::facts::contact::{Health, Suspect};
 use crate::controller::facts::drains::DrainCause;
 use crate::controller::facts::subscriptions;
-use crate::controller::facts::view::{CollectionState, DaemonView, reports_rows_by_set};
+use crate::controller::facts::view::{CollectionState, DaemonView};
 use crate::controller::group::plan::PlanContext;
 use crate::ldmsd::PluginProperty;
 use crate::placement::Candidate;
@@ -33,11 +33,7 @@ impl GroupPlanner {
         let mut summary = uncollected::summarize(context, &Diagnosis::new(self, context, planners));
         self.explain_pause(context, &mut summary.uncollected);
         self.explain_wait(context, &mut summary.uncollected);
-        let hides_stored_sets =
-            |name: &Name| context.views.observed(name).is_some_and(|observed| !reports_rows_by_set(observed));
         let libraries = || context.group.stores.values().map(|policy| context.site.cluster.store_library_of(policy));
-        let can_verify_stores = libraries().all(|library| library.has(PluginProperty::CallProvesRow))
-            && !context.up().any(|(name, _)| hides_stored_sets(name));
         let aggregators = context.group.aggregators.iter();
         let candidates = self.eligibility.candidates(&self.state, context, self.placed_at);
         let names = |predicate: fn(&Candidate) -> bool| {
@@ -63,7 +59,7 @@ impl GroupPlanner {
             slow_stores: self.slow_stores(context),
             ages: self.producers_by_age(context),
             stores: context.group.stores.keys().cloned().collect(),
-            stores_unseen: !context.group.stores.is_empty() && !can_verify_stores,
+            stores_unseen: !context.group.stores.is_empty(),
             sends_rows: libraries().any(|library| library.has(PluginProperty::SendsRows)),
             advertised: balancer::advertisers(context),
         }

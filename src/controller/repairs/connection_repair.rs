@@ -8,7 +8,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::controller::cluster::downstream::feeds_fragile_store;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::facts::view::CollectionState;
 use crate::controller::state::{ClusterState, Connection};
@@ -224,7 +223,7 @@ pub(in crate::controller) fn may_be_late(
                 .producer_of(&Connection::new(aggregator, producer))
                 .is_some_and(|each| replaced.contains(&each.daemon))
     };
-    changes.iter().any(closes_dead_connection) && !feeds_fragile_store(&state.site, &state.daemons, aggregator)
+    changes.iter().any(closes_dead_connection)
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -10,8 +10,9 @@ use crate::controller::data_health::{Cause, MissingSets, sampling_fault};
 use crate::controller::facts::finding::{Finding, FindingTotals};
 use crate::controller::instances::bulletin::Findings;
 use crate::controller::state::ClusterState;
-use crate::report::catalog::daemon_settings::ConflictingWriter;
+use crate::report::catalog::daemon_settings::{ConflictingWriter, PluginConfigSlow};
 use crate::report::catalog::daemons::{LocalFailure, while_paused};
+use crate::report::catalog::ldms_versions::StateUnreadable;
 use crate::report::catalog::plugins::PluginIdle;
 use crate::report::catalog::storage::StoragePolicyCrashes;
 use crate::report::{ClusterEvent, Condition, ConditionId, ConditionLog, Endings};
@@ -90,14 +91,17 @@ impl Conditions {
     }
 
     /// Removes the finding that another program is configuring the daemon, which cannot be observed while the daemon is
-    /// down, and the finding that its state is unknown.
-    pub(in crate::controller) fn on_daemon_down(&mut self, daemon: &Name) {
-        let has_ended = |id: &ConditionId| id.code == ConflictingWriter::CODE || id.code == LocalFailure::CODE;
+    /// down, and the findings that its state is unknown. A slow plugin explains only a daemon that accepts connections.
+    pub(in crate::controller) fn on_daemon_down(&mut self, daemon: &Name, accepts_connections: bool) {
+        let ended = [ConflictingWriter::CODE, LocalFailure::CODE, StateUnreadable::CODE];
+        let has_ended =
+            |id: &ConditionId| ended.contains(&id.code) || (id.code == PluginConfigSlow::CODE && !accepts_connections);
         self.remove_if(&Location::Daemon(daemon.clone()), has_ended);
     }
 
     pub(in crate::controller) fn on_daemon_up(&mut self, daemon: &Name) {
-        self.remove_if(&Location::Daemon(daemon.clone()), |id| id.code == LocalFailure::CODE);
+        let ended = [LocalFailure::CODE, StateUnreadable::CODE];
+        self.remove_if(&Location::Daemon(daemon.clone()), |id| ended.contains(&id.code));
     }
 
     /// Records how some alerts have ended, for the next publication.

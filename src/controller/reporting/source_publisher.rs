@@ -61,6 +61,7 @@ impl SourcePublisher {
         Some(SourceView {
             down: source.down.clone(),
             is_configured: has_subscribers && source.is_configured,
+            is_unreadable: is_weighed && source.is_unreadable,
             services_since: if has_subscribers { source.services_since } else { None },
             listening_since: source.listening_since,
             moved_at: source.moved_at,

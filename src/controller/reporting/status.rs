@@ -9,9 +9,10 @@ use crate::controller::facts::view::Outage;
 use crate::controller::planning::plan_context;
 use crate::controller::planning::plan_context::PlanInputs;
 use crate::controller::state::ClusterState;
+use crate::ldmsd::{LdmsVersion, Standing};
 use crate::report::StatusReason;
 use crate::report::TOGETHER_MS;
-use crate::report::status::{self, Down, Group, Refusal, Rollout, RunningVersion, Samplers, Status};
+use crate::report::status::{self, Down, Group, Refusal, Rollout, RunningVersion, Samplers, Status, VersionCaveat};
 use crate::util::{NameSet, Now};
 
 pub(in crate::controller) fn status(
@@ -55,18 +56,29 @@ fn groups(state: &ClusterState, inputs: PlanInputs<'_>, now: Now) -> Vec<Group> 
 }
 
 fn versions(state: &ClusterState) -> Vec<RunningVersion> {
-    let mut by_version: BTreeMap<&str, NameSet> = BTreeMap::new();
+    let mut by_version: BTreeMap<(&str, Option<VersionCaveat>), NameSet> = BTreeMap::new();
     for (name, daemon) in state.daemons.iter().filter(|(_, daemon)| daemon.is_up()) {
-        let version = match daemon.observed().version.as_str() {
+        let build = &daemon.observed().build;
+        let version = match build.version.as_str() {
             // 4.4 reports only the version of its plugin interface. Its protocol shows the release line.
             _ if daemon.view().is_v44 => "4.4",
-            reported if reported.starts_with(|first: char| first.is_ascii_digit()) => reported,
-            // A build from sources without their git history reports `UNKNOWN`.
-            _ => "4.5 or later",
+            // A build from sources without their git history has no number.
+            "" if build.standing == Standing::Unidentified => "unknown",
+            "" if build.line == LdmsVersion::Main => "development branch",
+            "" => "4.5 or later",
+            reported => reported,
         };
-        by_version.entry(version).or_default().insert(name.clone());
+        let caveat = match build.standing {
+            Standing::Unread | Standing::Supported => None,
+            Standing::Newer => Some(VersionCaveat::Newer),
+            Standing::Unmeasured | Standing::Unidentified => Some(VersionCaveat::Untested),
+            Standing::Outdated => Some(VersionCaveat::Outdated),
+        };
+        by_version.entry((version, caveat)).or_default().insert(name.clone());
     }
-    by_version.into_iter().map(|(version, daemons)| RunningVersion { version: version.to_owned(), daemons }).collect()
+    let running =
+        |((version, caveat), daemons): ((&str, _), _)| RunningVersion { version: version.into(), daemons, caveat };
+    by_version.into_iter().map(running).collect()
 }
 
 /// Samplers that are down are listed together if they have the same reason, and failed at about the same time.

@@ -26,8 +26,8 @@ impl Controller {
             return;
         }
         let queried = collected.queried_sets.clone();
-        let ends_survey = queried.is_none() || collected.is_too_large;
-        if ends_survey && reconciler.set_listing_too_large(collected.is_too_large) {
+        let ends_survey = queried.is_none() || !collected.readings.is_empty();
+        if ends_survey && reconciler.record_readability(&collected) {
             self.scheduler.reconcile_by(aggregator, now.mono, "its findings have changed");
         }
         if let Some(stats) = collected.fetches.take() {

@@ -27,7 +27,7 @@ use crate::controller::Controller;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::HealthChange;
 use crate::controller::data_health::sample_flow;
-use crate::controller::facts::contact::{AgentError, Health};
+use crate::controller::facts::contact::{AgentError, Contact};
 use crate::controller::failover::last_delivery::LastDelivery;
 use crate::controller::failover::patience::SilentAggregator;
 use crate::controller::failure_detector::{self, Failure};
@@ -126,7 +126,7 @@ impl Controller {
     /// Returns whether a failed attempt says nothing about a daemon that this instance has never reached: the fault is
     /// on maestro's own host, or an aggregator may only be busy.
     fn dismiss_first_attempt(&mut self, daemon: &Name, reason: &DownReason, kind: FailureKind, now: Now) -> bool {
-        if self.state.daemons.contact(daemon).health() != Health::Unknown {
+        if !matches!(self.state.daemons.contact(daemon), Contact::Unknown) {
             return false;
         }
         let local = self.health_events.local_failure(reason, kind, now.mono);
@@ -183,6 +183,7 @@ impl Controller {
             reconciler.set_served_until(served_until);
         }
         let is_reported = self.health_events.on_down(&reason, kind);
+        let accepts_connections = reason.cause().is_unanswered();
         let mut outcome = reconciler.on_down(reason, kind, now);
         if !is_reported && matches!(outcome.health_change, Some(HealthChange::Down(..))) {
             outcome.health_change = None;
@@ -191,7 +192,7 @@ impl Controller {
         if let Some(before) = LastDelivery::at_failure(&self.state, daemon, copies, failure.since, now) {
             self.failovers.begin(daemon, before);
         }
-        self.conditions.on_daemon_down(daemon);
+        self.conditions.on_daemon_down(daemon, accepts_connections);
         if !outcome.explanations.is_empty() {
             self.crash_loops.forget(daemon);
             self.conditions.add(Location::Daemon(daemon.clone()), std::mem::take(&mut outcome.explanations), now.mono);

@@ -36,7 +36,7 @@ macro_rules! plan_inputs {
         $crate::controller::planning::plan_context::PlanInputs {
             replaced: $controller.replaced.names(),
             checkpoint: &$controller.checkpoint,
-            disconnections: $controller.deletion_guard.disconnections(),
+            disconnections: $controller.disconnections.all(),
             producer_limits: $controller.arrival_monitor.producer_limits(),
         }
     };

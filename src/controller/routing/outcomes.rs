@@ -10,7 +10,7 @@ use crate::util::{Name, Now};
 
 impl Controller {
     pub(super) fn apply_observation(&mut self, daemon: &Name, outcome: ObserveOutcome, now: Now) {
-        self.deletion_guard.on_observed(&self.state, daemon, &outcome, now.mono);
+        self.disconnections.on_observed(daemon, &outcome);
         if let Some(samples) = &outcome.samples {
             self.record_samples(daemon, samples, now);
         }

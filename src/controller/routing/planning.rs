@@ -163,8 +163,7 @@ impl Controller {
             if *phase == MovePhase::Lost {
                 self.withdraw_boosts_if_replaced(&moving.from);
             }
-            let served_until =
-                served_ticks::at_move(&self.state, self.deletion_guard.disconnections(), *phase, &moving.from, now);
+            let served_until = served_ticks::at_move(&self.state, self.disconnections.all(), *phase, &moving.from, now);
             self.apply_boosts(boosting::for_move(&self.state, *phase, moving, served_until), now);
         }
         for (aggregator, producer) in outcome.to_poll {
@@ -181,11 +180,11 @@ impl Controller {
             self.poll_store_failover(now);
         }
         for daemon in &outcome.to_renew {
-            let transition = self.deletion_guard.disconnect(daemon, None, now.mono);
+            let transition = self.disconnections.disconnect(daemon, None, now.mono);
             self.apply_disconnection(transition, now);
         }
         for (daemon, waiting) in &outcome.to_disconnect {
-            let transition = self.deletion_guard.disconnect(daemon, Some((waiting, Deletion::Deferred)), now.mono);
+            let transition = self.disconnections.disconnect(daemon, Some((waiting, Deletion::Deferred)), now.mono);
             self.apply_disconnection(transition, now);
         }
     }

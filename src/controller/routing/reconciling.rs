@@ -84,7 +84,7 @@ impl Controller {
             if connection_repair::may_be_late(&self.state, self.replaced.names(), daemon, &order.changes) {
                 order.within = None;
             }
-            self.deletion_guard.on_changes_sent(&self.state, daemon, &order.changes, now);
+            self.disconnections.on_changes_sent(daemon, &order.changes);
         }
         if outcome.order.as_ref().is_some_and(|order| !order.changes.is_empty()) {
             debug!("changing {daemon}: {reason}");
@@ -132,10 +132,7 @@ impl Controller {
     fn guard(&mut self, daemon: &Name, changes: &mut GatedChanges, now: Now) {
         boost_guard::filter(&self.state, daemon, changes, now.mono);
         for upstream in self.hold_contested_stops(daemon, changes, now) {
-            let transition = self.deletion_guard.disconnect(&upstream, Some((daemon, Deletion::Withheld)), now.mono);
-            self.apply_disconnection(transition, now);
-        }
-        for transition in self.deletion_guard.filter(&self.state, daemon, changes, now) {
+            let transition = self.disconnections.disconnect(&upstream, Some((daemon, Deletion::Withheld)), now.mono);
             self.apply_disconnection(transition, now);
         }
     }
@@ -185,6 +182,7 @@ impl Controller {
         if let Some(findings) = outcome.findings {
             self.conditions.replace(Location::Daemon(daemon.clone()), findings, now.mono);
         }
+        self.conditions.add(Location::Daemon(daemon.clone()), outcome.findings_of_order, now.mono);
         if let Some(activity) = outcome.checkpoint {
             self.checkpoint.record_daemon(&self.state.site, &self.state.daemons, daemon, activity);
         }

@@ -3,13 +3,16 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use crate::agent::{Observed, Report};
+use crate::agent::{Observed, Outcome, Report, Unreadable};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::configuration::exemptions;
 use crate::controller::daemon::AgentSession;
 use crate::controller::facts::contact::Health;
+use crate::controller::facts::finding::Finding;
 use crate::controller::repairs::subscriptions;
+use crate::controller::reporting::conditions::Location;
 use crate::controller::{Action, Controller};
+use crate::report::catalog::ldms_versions::StateUnreadable;
 use crate::util::{Name, Now};
 
 impl Controller {
@@ -50,8 +53,23 @@ impl Controller {
             }
             Report::Counts(counts) => self.on_messages_counted(daemon, &counts),
             Report::Silence(silence) => self.on_responsiveness_changed(daemon, silence, now),
+            Report::Unreadable { outcomes, cause } => self.on_unreadable(daemon, outcomes, *cause, now),
             Report::Down { reason, kind } => self.on_disconnected(daemon, reason, kind, now),
         }
+    }
+
+    /// Handles a daemon whose state cannot be read. Its earlier findings are unknown too.
+    fn on_unreadable(&mut self, daemon: &Name, results: Vec<Outcome>, cause: Unreadable, now: Now) {
+        let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
+        let outcome = reconciler.on_unreadable(results, now);
+        let Unreadable { query, problem } = cause;
+        let finding = Finding::new(move |all| StateUnreadable {
+            daemons: all.places,
+            query: query.to_owned(),
+            problem: problem.clone(),
+        });
+        self.conditions.replace(Location::Daemon(daemon.clone()), vec![finding.without_delay()], now.mono);
+        self.apply_observation(daemon, outcome, now);
     }
 
     /// Handles a daemon that is connected, authenticated and completely observed.

@@ -10,15 +10,9 @@ use crate::util::Name;
 
 /// EEXIST: the plugin instance already exists.
 pub(super) const LOADED: &[i32] = &[17];
-/// The plugin is already configured: 22 if it accepts only one configuration, 16 if it is running. (17 means that
-/// another instance has a set of the same name.)
+/// The responses of a plugin that has a configuration already. (17 means that another instance has a set of the same name.)
 pub(super) const CONFIGURED: &[i32] = &[16, 22, EALREADY];
-/// From 4.5 on, a configured sampler responds with this text or with code 16. Without the text, 22 is a refusal.
-pub(super) const SAMPLER_CONFIGURED: (&[i32], &str) = (&[16, EALREADY], "does not support multiple configurations");
-/// The responses of the samplers that wait for a job to a second `config`. No metric set shows whether they had a first.
-pub(super) const IDLE_SAMPLER_CONFIGURED: &[i32] = &[16, 17, 22, EALREADY];
-/// The plugin is already running. LDMS `main` also returns this code for an unconfigured plugin, but in that case
-/// `config` has already failed.
+/// The plugin is already running.
 const RUNNING: &[i32] = &[16];
 /// The plugin is not running, which counts as success for `stop`.
 const NOT_RUNNING: &[i32] = &[22];
@@ -27,7 +21,7 @@ const EALREADY: i32 = 114;
 
 pub(super) fn load_and_start(name: &Name, wanted: &PluginWanted) -> Vec<Step> {
     let mut steps = vec![Step::accepting(load(name, wanted), LOADED)];
-    steps.extend(configure(name, wanted, (CONFIGURED, "")));
+    steps.extend(configure(name, wanted, CONFIGURED));
     steps.extend(wanted.schedule.as_ref().map(|schedule| start(name, schedule)));
     steps
 }
@@ -36,17 +30,12 @@ pub(super) fn load(name: &Name, wanted: &PluginWanted) -> Command {
     Command::new(Verb::Load).with(Attribute::Name, name).with(Attribute::Plugin, &wanted.plugin)
 }
 
-/// Returns the `config` steps of a plugin. `accept` and `accept_text` are the responses that mean that the plugin is
-/// already configured.
-pub(super) fn configure(
-    name: &Name,
-    wanted: &PluginWanted,
-    (accept, accept_text): (&'static [i32], &'static str),
-) -> impl Iterator<Item = Step> {
+/// Returns the `config` steps of a plugin. `accept` has the responses which mean that it is configured already.
+pub(super) fn configure(name: &Name, wanted: &PluginWanted, accept: &'static [i32]) -> impl Iterator<Item = Step> {
     wanted.configs.iter().map(move |options| {
         let options = with_component_id_fallback(&wanted.plugin, options);
         let command = Command::new(Verb::Config).with(Attribute::Name, name).with(Attribute::String, options);
-        Step { accept_text, ..Step::accepting(command, accept) }
+        Step::accepting(command, accept)
     })
 }
 

@@ -32,8 +32,9 @@ fn sent(wanted: &PluginWanted, sets: usize, last_applied: &LastApplied) -> Vec<S
 /// Returns the verbs that are sent to a daemon on which the plugin's sets have these hints.
 fn sent_to(wanted: &PluginWanted, hints: Vec<Option<UpdateHint>>, last_applied: &mut LastApplied) -> Vec<String> {
     let set = |hint| ObservedSet { instance: "node-1/p".into(), data_size_bytes: 8, hint };
-    let sets = hints.into_iter().map(set).collect();
-    let found = ObservedPlugin { name: "p".into(), plugin: Some(wanted.plugin.clone()), is_store: false, sets };
+    let (has_sets, sets) = (!hints.is_empty(), hints.into_iter().map(set).collect());
+    let found =
+        ObservedPlugin { name: "p".into(), plugin: Some(wanted.plugin.clone()), is_store: false, sets, has_sets };
     let observed = Observation { plugins: [("p".into(), found)].into_iter().collect(), ..Observation::default() };
     let config = DaemonConfig { plugins: [("p".into(), wanted.clone())].into(), ..DaemonConfig::default() };
     let mut all = Vec::new();
@@ -77,7 +78,7 @@ fn new_interval_is_applied_to_plugin_without_update_hints() {
 fn refused_configuration_is_retried_without_unloading() {
     let plugin = wanted("stream_csv_store", None, path());
     let mut last_applied = LastApplied::default();
-    assert_eq!(sent(&plugin, 0, &last_applied), ["config"], "its configuration may have been interrupted");
+    assert_eq!(sent(&plugin, 0, &last_applied), [""; 0], "another program has loaded it");
     assert_eq!(sent(&plugin, 0, &remembering(&plugin.configs)), [""; 0]);
     let refused = Change::recorded(
         Subject::Plugin("p".into()),
@@ -97,4 +98,16 @@ fn negative_offset_becomes_half_the_interval_on_4_4() {
     let early = wanted("meminfo", Some(1_000_000), path());
     let offset_us = |numbering| adapt_to_release(&early, numbering).schedule.as_ref()?.offset.as_ref()?.us();
     assert_eq!([Numbering::V44, Numbering::V45].map(offset_us), [Some(500_000), Some(-200_000)]);
+}
+
+#[test]
+fn no_plugin_gets_a_default_that_it_refuses() {
+    for facts in crate::simulation::plugin_facts::PluginFacts::all(crate::ldmsd::LdmsVersion::V45) {
+        let library = PluginLibrary::named(&facts.library);
+        let plugin = wanted(&facts.library, Some(1_000_000), path());
+        let options = plugin.configs.iter().flat_map(|options| options.split_whitespace());
+        let mut added = options.filter_map(|word| word.split('=').next()).filter(|option| *option != "path");
+        let is_strict = library.has(PluginProperty::HangsAfterRefusal);
+        assert!(!is_strict || added.all(|option| library.knows(option)), "{plugin:?}");
+    }
 }

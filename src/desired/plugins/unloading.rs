@@ -20,6 +20,9 @@ use crate::util::Name;
 /// Recorded instead of the configuration of a plugin instance that was unloaded.
 const UNLOADED: &str = "unloaded";
 
+const STORE_IN_USE: &str = "term was not sent, because a storage policy that maestro does not manage may use this \
+    store, which keeps its previous configuration. Delete that policy, or restart this ldmsd";
+
 impl DaemonPlugins<'_> {
     /// Returns whether a loaded instance, and every plugin that depends on it, works after a reload.
     pub(super) fn can_reload(&self, name: &Name, library: &str, sets: &[&str]) -> bool {
@@ -209,8 +212,7 @@ impl<'a> StoreUsers<'a> {
 pub(super) fn reload(name: &Name, wanted: &PluginWanted, users: &StoreUsers<'_>) -> Vec<Step> {
     let is_started = wanted.schedule.is_some();
     if users.has_unmanaged_user {
-        // The daemon refuses to unload the store, which alerts the operator. maestro's own policies keep storing.
-        return unload(name, is_started).collect();
+        return unload(name, is_started).map(|step| Step { withheld: STORE_IN_USE, ..step }).collect();
     }
     if users.has_user_to_prune {
         return Vec::new();

@@ -40,7 +40,7 @@ use super::{
     advertising, policies, producer_listeners, producers, services, updaters,
 };
 use crate::config::model::{Cluster, Daemon, MessagingService, PluginConfig};
-use crate::ldmsd::{Attribute, Command, LineError, Numbering, Observation, Verb};
+use crate::ldmsd::{Attribute, Command, FurtherOptions, LineError, Numbering, Observation, Verb};
 use crate::util::{Interval, Name};
 
 /// The prefix of the first line of every generated file.
@@ -192,7 +192,10 @@ impl StartupFiles {
             check_words(name, Verb::AuthAdd, &domain.options)?;
         }
         let mut file = FileWriter::new(name, version, header(daemon));
-        for Withheld { subject, hazard, .. } in config.withhold_hazards(version.into(), &nothing, &nothing_sent) {
+        let further = FurtherOptions::of_files(version.into());
+        for Withheld { subject, hazard, .. } in
+            config.withhold_hazards(version.into(), further, &nothing, &nothing_sent)
+        {
             file.omit(Omission { what: format!("{}{subject}", hazard.withheld_part()), reason: hazard.to_string() });
         }
         let services = commands(|all| services::changes(&config, &nothing_sent, version, all));

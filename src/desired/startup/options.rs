@@ -8,14 +8,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::config::model::Daemon;
-use crate::config::parse::daemon_options::{SHORTEST_ROTATION_US, expected};
+use crate::config::parse::daemon_options::{COMMAND_PERM, COMMAND_SEPARATOR, SHORTEST_ROTATION_US, expected};
 use crate::config::yaml::diagnostic::nearest;
 use crate::ldmsd::{Attribute, Command, Verb};
 use crate::util::{Interval, boolean, size};
 
 /// The ldmsd command-line options that a configuration file also accepts.
-const KNOWN_OPTIONS: [&str; 17] = [
+const KNOWN_OPTIONS: [&str; 18] = [
     "banner",
+    COMMAND_PERM,
     "daemon_name",
     "default_auth",
     "default_auth_args",
@@ -133,6 +134,7 @@ fn commands_of(option: &str, value: &str) -> Result<Vec<Command>, OptionError> {
             Ok(levels.map(level).collect())
         }
         LOG_ROTATION => Ok(Vec::new()),
+        COMMAND_PERM => value.split(COMMAND_SEPARATOR).map(|entry| command(option, entry)).collect(),
         // ldmsd enables this option whatever its value, and exits if the kernel device does not exist.
         "publish_kernel" if boolean::parse(value) == Ok(false) => Ok(Vec::new()),
         _ => command(option, value).map(|command| vec![command]),

@@ -1,7 +1,8 @@
 //! Writes commands as the lines of a configuration file, in the form that one LDMS version accepts.
 
 use super::{Omission, StartupError, StartupFile, v44};
-use crate::ldmsd::{Command, Numbering};
+use crate::ldmsd::csv_options::{USE_STDOUT, value_in};
+use crate::ldmsd::{Attribute, Command, Numbering, Verb};
 use crate::util::{Name, printable};
 
 /// A configuration file under construction.
@@ -32,12 +33,21 @@ impl<'d> FileWriter<'d> {
                 self.file.text.push_str(&format!("\n# {heading}\n"));
             }
             match self.version {
-                Numbering::V45 => self.append(&command)?,
+                Numbering::V45 => {
+                    if needs_development_branch(&command) {
+                        self.comment("The next line requires the development branch of LDMS. LDMS 4.5.4 exits at it");
+                    }
+                    self.append(&command)?;
+                }
                 Numbering::V44 => match v44::translate(&command) {
                     Some(translated) => self.append(&translated)?,
                     None => self.omit(Omission {
                         what: format!("`{}`", command.without_secrets()),
-                        reason: "it requires LDMS 4.5".to_owned(),
+                        reason: if needs_development_branch(&command) {
+                            "it requires the development branch of LDMS".to_owned()
+                        } else {
+                            "it requires LDMS 4.5".to_owned()
+                        },
                     }),
                 },
             }
@@ -58,4 +68,9 @@ impl<'d> FileWriter<'d> {
         self.comment(&format!("Omitted, because {}: {}", omission.reason, omission.what.trim_matches('`')));
         self.file.omitted.push(omission);
     }
+}
+
+fn needs_development_branch(command: &Command) -> bool {
+    let options = command.get(Attribute::String).filter(|_| command.verb == Verb::Config);
+    command.verb.needs_development_branch() || options.is_some_and(|options| value_in(options, USE_STDOUT).is_some())
 }

@@ -4,7 +4,8 @@ use super::*;
 use crate::config::model::UpdaterMode;
 use crate::config::parse;
 use crate::desired::config::BoostConfig;
-use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
+use crate::desired::tests::connected_producer;
+use crate::ldmsd::observation::ObservedUpdater;
 use crate::util::Interval;
 
 fn names(names: &[&str]) -> BTreeSet<Name> {
@@ -44,7 +45,7 @@ fn found(producers: &[&str], matches: &[&str]) -> ObservedUpdater {
 /// Returns the commands for a daemon that has these producers and updaters, one line per change.
 fn sent(wanted: &[UpdaterWanted], producers: &[&str], updaters: &[(&str, ObservedUpdater)]) -> Vec<String> {
     let config = DaemonConfig { updaters: wanted.to_vec(), is_settled: true, ..DaemonConfig::default() };
-    let producer: ObservedProducer = serde_json::from_str(r#"{"name":"n","state":"CONNECTED"}"#).unwrap();
+    let producer = connected_producer();
     let observed = Observation {
         producers: names(producers).into_iter().map(|name| (name, producer.clone())).collect(),
         updaters: updaters.iter().map(|(name, found)| (Name::from(*name), found.clone())).collect(),
@@ -209,7 +210,7 @@ fn boost_names_no_producer_to_add_unless_the_removal_of_the_others_takes_long() 
             saves_memory,
         };
         let config = DaemonConfig { boosts: vec![boost], ..DaemonConfig::default() };
-        let producer: ObservedProducer = serde_json::from_str(r#"{"name":"n","state":"CONNECTED"}"#).unwrap();
+        let producer = connected_producer();
         let producers = (1..=all).map(|number| (name(number), producer.clone())).collect();
         let observed = Observation { producers, ..Observation::default() };
         let mut all = Vec::new();

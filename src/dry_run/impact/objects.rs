@@ -19,7 +19,7 @@ use crate::config::model::{Pushing, Routes, Skip};
 use crate::desired::{
     self, Advertising, DaemonConfig, IndexedCluster, LastApplied, ListenWanted, Roles, Step, Subject, Withheld, changes,
 };
-use crate::ldmsd::{Attribute, LdmsVersion, Numbering, Observation, Verb};
+use crate::ldmsd::{Attribute, FurtherOptions, LdmsVersion, Numbering, Observation, Verb};
 use crate::util::secrets::{HIDDEN, hide, is_secret, values_in};
 use crate::util::{Interval, Name, excerpt};
 
@@ -70,8 +70,14 @@ impl Comparison<'_> {
                     .is_some_and(|(previous, group)| routes.drops_sets(group, routes_before, previous))
             });
             let configs = Configs { was: &was, is: &is };
-            let withheld = [LdmsVersion::V44, LdmsVersion::V45]
-                .map(|version| is.clone().withhold_hazards(version, &Observation::default(), &LastApplied::default()));
+            let withheld = [LdmsVersion::V44, LdmsVersion::V45].map(|version| {
+                is.clone().withhold_hazards(
+                    version,
+                    FurtherOptions::of_files(version),
+                    &Observation::default(),
+                    &LastApplied::default(),
+                )
+            });
             let [mut were, mut are] = [configs.was, configs.is].map(objects);
             updaters_before.name_sources(&mut were, &updaters, &self.selecting[0]);
             updaters.name_sources(&mut are, &updaters_before, &self.selecting[1]);

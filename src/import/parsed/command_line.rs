@@ -4,6 +4,7 @@ use super::listening::pairs;
 use super::tracked_command::TrackedCommand;
 use super::{DaemonParser, to_hostlist_name};
 use crate::config::model::Endpoint;
+use crate::config::parse::daemon_options::{COMMAND_PERM, COMMAND_SEPARATOR};
 use crate::import::shell;
 use crate::ldmsd::Verb;
 
@@ -118,6 +119,13 @@ impl DaemonParser<'_> {
                 let [log, level] = ["name", "level"].map(|each| command.get(each).unwrap_or_default());
                 let levels = self.parsed.options.entry("log_levels".to_owned()).or_default();
                 *levels = format!("{levels} {log}={level}").trim_start().to_owned();
+                return true;
+            }
+            Verb::CommandPerm => {
+                let [names, perm] = ["name", "perm"].map(|each| command.get(each).unwrap_or_default());
+                let entries = self.parsed.options.entry(COMMAND_PERM.to_owned()).or_default();
+                let separator = if entries.is_empty() { "" } else { COMMAND_SEPARATOR };
+                *entries += &format!("{separator}name={names} perm={perm}");
                 return true;
             }
             Verb::MetricSetsDefaultAuthz | Verb::StorageThreads | Verb::StorageQueue => {

@@ -5,17 +5,17 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use litemap::LiteMap;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 use super::Observation;
 use crate::ldmsd::plugin_library::PluginLibrary;
-use crate::ldmsd::status::field::optional_text;
 use crate::ldmsd::status::{SET_GROUP_SCHEMA, SetAccess, SetInfo, SetOrigin, UpdateHint};
 use crate::util::Name;
 use crate::util::shared::ShrinkToFit;
 
 /// A loaded plugin: an entry of `plugn_status`. The daemon does not report whether a sampler is running.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-#[serde(from = "PluginEntry")]
+#[serde(try_from = "PluginEntry")]
 pub struct ObservedPlugin {
     /// The name by which commands address the instance. On 4.4, that is the name of the library.
     pub name: Name,
@@ -25,6 +25,8 @@ pub struct ObservedPlugin {
     pub is_store: bool,
     /// The metric sets that the plugin publishes, according to `plugn_sets` and the directory.
     pub sets: Vec<ObservedSet>,
+    /// Whether `plugn_sets` names any set. The directory omits those that maestro's user may not read.
+    pub has_sets: bool,
 }
 
 /// A plugin in the JSON format of `plugn_status`.
@@ -33,27 +35,28 @@ struct PluginEntry {
     /// On 4.4, the name that the plugin gives itself, such as `csv` for `store_csv` and `sos` for `store_none`.
     name: Name,
     /// Absent on 4.4.
-    #[serde(default, deserialize_with = "optional_text")]
     plugin: Option<String>,
-    #[serde(rename = "type", default, deserialize_with = "optional_text")]
-    kind: Option<String>,
-    #[serde(default)]
-    libpath: String,
+    /// Present only on 4.4.
+    sample_interval_us: Option<IgnoredAny>,
+    #[serde(rename = "type")]
+    kind: String,
+    libpath: Option<String>,
 }
 
-impl From<PluginEntry> for ObservedPlugin {
-    fn from(PluginEntry { name, plugin, kind, libpath }: PluginEntry) -> ObservedPlugin {
-        let file = libpath.rsplit('/').next().and_then(|file| file.strip_prefix("lib")?.strip_suffix(".so"));
-        let (name, plugin) = match (plugin, file) {
-            (None, Some(library)) => (Name::from(library), Some(library.to_owned())),
-            (plugin, _) => (name, plugin),
+impl TryFrom<PluginEntry> for ObservedPlugin {
+    type Error = &'static str;
+
+    fn try_from(entry: PluginEntry) -> Result<ObservedPlugin, Self::Error> {
+        let (name, plugin) = match (entry.plugin, entry.sample_interval_us.and(entry.libpath)) {
+            (Some(plugin), _) => (entry.name, Some(plugin)),
+            (None, Some(path)) => {
+                let library = path.rsplit('/').next().and_then(|file| file.strip_prefix("lib")?.strip_suffix(".so"));
+                (library.map_or(entry.name, Name::from), library.map(str::to_owned))
+            }
+            (None, None) => return Err("missing field `plugin`"),
         };
-        ObservedPlugin {
-            name,
-            plugin,
-            is_store: kind.is_some_and(|kind| !kind.starts_with("sampler")),
-            sets: Vec::new(),
-        }
+        let is_store = !entry.kind.starts_with("sampler");
+        Ok(ObservedPlugin { name, plugin, is_store, sets: Vec::new(), has_sets: false })
     }
 }
 
@@ -62,7 +65,6 @@ impl From<PluginEntry> for ObservedPlugin {
 pub struct PluginSets {
     /// The name of the instance.
     pub plugin: Name,
-    #[serde(default)]
     pub sets: Vec<String>,
 }
 
@@ -166,6 +168,7 @@ impl Observation {
             entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect();
         for PluginSets { plugin, sets } in sets {
             let Some(plugin) = plugins.get_mut(&plugin) else { continue };
+            plugin.has_sets |= !sets.is_empty();
             let known = sets.into_iter().filter_map(|instance| directory.remove(&instance));
             plugin.sets.extend(known.map(|set| ObservedSet {
                 instance: set.name,

@@ -13,28 +13,25 @@ use crate::util::Name;
 pub struct ObservedPolicy {
     pub name: Name,
     /// The name of the store plugin, not of its instance.
-    #[serde(default)]
     pub plugin: String,
-    #[serde(default, deserialize_with = "optional_text")]
+    #[serde(deserialize_with = "optional_text")]
     pub container: Option<String>,
-    #[serde(default, deserialize_with = "optional_text")]
+    #[serde(deserialize_with = "optional_text")]
     pub schema: Option<String>,
     /// A regular expression that selects the schemas to store, instead of a single schema.
-    #[serde(default, deserialize_with = "optional_text")]
+    #[serde(deserialize_with = "optional_text")]
     pub regex: Option<String>,
     /// The path of the decomposition configuration.
-    #[serde(rename = "decomp", default, deserialize_with = "optional_text")]
+    #[serde(rename = "decomp", deserialize_with = "optional_text")]
     pub decomposition: Option<String>,
     /// The flush interval of the store; 0 if none was specified, `None` if it could not be parsed.
-    #[serde(rename = "flush", default, deserialize_with = "seconds_as_micros")]
+    #[serde(rename = "flush", deserialize_with = "seconds_as_micros")]
     pub flush_us: Option<i64>,
-    #[serde(rename = "state", default, deserialize_with = "is_running")]
+    #[serde(rename = "state", deserialize_with = "is_running")]
     pub running: bool,
     /// Regular expressions of producer names. One that was added twice is listed twice.
-    #[serde(default)]
     pub producers: Vec<String>,
     /// The metrics that the policy was given. Without any, and without a decomposition, those of its first metric set.
-    #[serde(default)]
     pub metrics: Vec<String>,
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Deserializer};
 
 use super::Observation;
-use crate::ldmsd::status::field::{is_running, number, number_or_zero, optional_text};
+use crate::ldmsd::status::field::{is_running, number, one_of, optional_text, required_number};
 use crate::ldmsd::status::{SET_GROUP_SCHEMA, SetState};
 use crate::util::Name;
 use crate::util::shared::ShrinkToFit;
@@ -16,12 +16,11 @@ use crate::util::shared::ShrinkToFit;
 pub struct ObservedProducer {
     pub name: Name,
     /// The host as it was given to `prdcr_add`.
-    #[serde(default)]
     pub host: String,
     /// 65535 for a passive producer.
-    #[serde(default, deserialize_with = "number_or_zero")]
+    #[serde(deserialize_with = "required_number")]
     pub port: u16,
-    #[serde(rename = "transport", default)]
+    #[serde(rename = "transport")]
     pub xprt: String,
     /// The authentication domain, `DEFAULT` where none was given; 4.4 does not report it.
     #[serde(default, deserialize_with = "optional_text")]
@@ -35,17 +34,29 @@ pub struct ObservedProducer {
     /// The receive rate limit, written like the quota; 4.4 does not report it.
     #[serde(default, deserialize_with = "optional_text")]
     pub rx_rate: Option<String>,
-    #[serde(default, deserialize_with = "number")]
+    #[serde(deserialize_with = "number")]
     pub reconnect_us: Option<u64>,
-    /// `active`, `passive`, `bridge`, `advertiser`, `advertised, passive`, `advertised, active`, `local`; 4.4 has
-    /// `advertised`.
-    #[serde(rename = "type", default)]
+    /// The `type`. LDMS 4.4 does not say whether an advertised producer is active or passive.
+    #[serde(rename = "type", deserialize_with = "kind")]
     pub kind: String,
-    #[serde(default)]
     pub state: ProducerState,
     /// The sets of set groups are left out.
-    #[serde(default, deserialize_with = "without_set_groups")]
+    #[serde(deserialize_with = "without_set_groups")]
     pub sets: Vec<ObservedProducerSet>,
+}
+
+fn kind<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
+    const KINDS: [&str; 8] = [
+        "active",
+        "passive",
+        "bridge",
+        "local",
+        "advertiser",
+        "advertised",
+        "advertised, passive",
+        "advertised, active",
+    ];
+    one_of(deserializer, &KINDS.map(|kind| (kind, kind))).map(str::to_owned)
 }
 
 fn without_set_groups<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<ObservedProducerSet>, D::Error> {
@@ -95,9 +106,8 @@ pub struct ObservedProducerSet {
     #[serde(rename = "inst_name")]
     pub instance: String,
     /// The schema name, which thousands of sets share. It may be empty until the set has been looked up.
-    #[serde(rename = "schema_name", default, deserialize_with = "shared")]
+    #[serde(rename = "schema_name", deserialize_with = "shared")]
     pub schema: Arc<str>,
-    #[serde(default)]
     pub state: SetState,
 }
 
@@ -105,13 +115,11 @@ fn shared<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Arc<str>, D::Err
     String::deserialize(deserializer).map(Arc::from)
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Deserialize)]
-#[serde(from = "String")]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub enum ProducerState {
     Stopped,
     Stopping,
-    /// Started but not connected; the daemon keeps retrying. Unknown states map to this variant, so that they count as
-    /// started but not as collecting.
+    /// Started but not connected; the daemon keeps retrying.
     #[default]
     Disconnected,
     Connecting,
@@ -120,16 +128,17 @@ pub enum ProducerState {
     Standby,
 }
 
-impl From<String> for ProducerState {
-    fn from(word: String) -> ProducerState {
-        match word.to_ascii_uppercase().as_str() {
-            "STOPPED" => ProducerState::Stopped,
-            "STOPPING" => ProducerState::Stopping,
-            "CONNECTING" => ProducerState::Connecting,
-            "CONNECTED" => ProducerState::Connected,
-            "STANDBY" => ProducerState::Standby,
-            _ => ProducerState::Disconnected,
-        }
+impl<'de> Deserialize<'de> for ProducerState {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<ProducerState, D::Error> {
+        let words = [
+            ("CONNECTED", ProducerState::Connected),
+            ("CONNECTING", ProducerState::Connecting),
+            ("DISCONNECTED", ProducerState::Disconnected),
+            ("STANDBY", ProducerState::Standby),
+            ("STOPPED", ProducerState::Stopped),
+            ("STOPPING", ProducerState::Stopping),
+        ];
+        one_of(deserializer, &words)
     }
 }
 
@@ -145,13 +154,13 @@ impl ProducerState {
 pub struct ObservedListener {
     pub name: Name,
     /// Whether producers may advertise themselves.
-    #[serde(rename = "state", default, deserialize_with = "is_running")]
+    #[serde(rename = "state", deserialize_with = "is_running")]
     pub running: bool,
     /// A regular expression that matches the advertisers' host names.
-    #[serde(default, deserialize_with = "optional_text")]
+    #[serde(deserialize_with = "optional_text")]
     pub regex: Option<String>,
     /// A CIDR block of the advertisers' addresses.
-    #[serde(rename = "IP range", default, deserialize_with = "optional_text")]
+    #[serde(rename = "IP range", deserialize_with = "optional_text")]
     pub ip: Option<String>,
 }
 

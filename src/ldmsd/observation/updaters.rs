@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 
 use super::Observation;
-use crate::ldmsd::status::field::{flag, is_running, number, number_or_zero};
+use crate::ldmsd::status::field::{flag, is_running, number, one_of, required_number};
 use crate::util::{Name, UpdaterMode};
 
 /// An updater of a daemon: an entry of `updtr_status`.
@@ -27,19 +27,18 @@ pub struct ObservedUpdater {
 #[derive(Deserialize)]
 struct UpdaterEntry {
     name: Name,
-    #[serde(rename = "interval", default, deserialize_with = "number_or_zero")]
+    #[serde(rename = "interval", deserialize_with = "required_number")]
     interval_us: i64,
-    #[serde(rename = "offset", default, deserialize_with = "number")]
+    #[serde(rename = "offset", deserialize_with = "number")]
     offset_us: Option<i64>,
-    #[serde(default, deserialize_with = "flag")]
+    #[serde(deserialize_with = "flag")]
     sync: bool,
-    #[serde(default)]
-    mode: String,
-    #[serde(default, deserialize_with = "flag")]
+    #[serde(deserialize_with = "mode")]
+    mode: UpdaterMode,
+    #[serde(deserialize_with = "flag")]
     auto: bool,
-    #[serde(rename = "state", default, deserialize_with = "is_running")]
+    #[serde(rename = "state", deserialize_with = "is_running")]
     running: bool,
-    #[serde(default)]
     producers: Vec<ProducerName>,
 }
 
@@ -48,14 +47,14 @@ struct ProducerName {
     name: Name,
 }
 
+fn mode<'de, D: Deserializer<'de>>(deserializer: D) -> Result<UpdaterMode, D::Error> {
+    use UpdaterMode::{OnChange, Pull, Push};
+    one_of(deserializer, &[("Pull", Pull), ("Push on Change", OnChange), ("Push on Request", Push)])
+}
+
 impl From<UpdaterEntry> for ObservedUpdater {
     fn from(entry: UpdaterEntry) -> ObservedUpdater {
-        let mode = match entry.mode.to_ascii_lowercase().as_str() {
-            "push on change" => UpdaterMode::OnChange,
-            "push on request" => UpdaterMode::Push,
-            _ if entry.auto => UpdaterMode::Auto,
-            _ => UpdaterMode::Pull,
-        };
+        let mode = if entry.auto && entry.mode == UpdaterMode::Pull { UpdaterMode::Auto } else { entry.mode };
         ObservedUpdater {
             name: entry.name,
             interval_us: entry.interval_us,
@@ -73,7 +72,7 @@ impl From<UpdaterEntry> for ObservedUpdater {
 pub struct UpdaterMatches {
     pub name: Name,
     /// If the list is empty, the updater covers all sets of its producers.
-    #[serde(rename = "match", default)]
+    #[serde(rename = "match")]
     pub matches: Vec<UpdaterMatch>,
 }
 
@@ -81,7 +80,6 @@ pub struct UpdaterMatches {
 pub struct UpdaterMatch {
     pub regex: String,
     /// `inst` or `schema`.
-    #[serde(default)]
     pub selector: String,
 }
 

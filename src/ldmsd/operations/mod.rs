@@ -5,7 +5,7 @@
 //! is then *updated* periodically. A set is in START until it has been looked up, READY from then on, and UPDATING
 //! while it is being fetched. The aggregators that collect from an aggregator are *downstream* of it.
 //!
-//! Unless a page names an LDMS version, a statement applies to 4.4, 4.5 and the development branch (4.5.1). A daemon
+//! Unless a page names an LDMS version, a statement applies to 4.4, 4.5 and the development branch (4.5.1.333). A daemon
 //! answers each command with a code: 0 for success, otherwise usually an errno, such as 2 (no such object), 16 (busy),
 //! 17 (exists) or 22 (invalid). Times were measured with all daemons on one machine, and exclude network latency.
 
@@ -33,7 +33,6 @@ pages! {
     arrival,
     blocking,
     deadly,
-    deletions,
     losing,
     moving,
     plugins,

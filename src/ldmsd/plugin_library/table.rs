@@ -1,4 +1,4 @@
-//! The plugins of LDMS 4.4.6, 4.5.3 and the development branch.
+//! The plugins of LDMS 4.4.6, 4.5.4 and the development branch.
 //!
 //! A test compares the entries with the measurements in `tests/fixtures/plugins`. The entries of the other plugins,
 //! which need special hardware or libraries, are from their source.
@@ -59,11 +59,20 @@ const DSTAT_OPTIONS: &[&str] = &[
 
 /// Ordered by name.
 pub(super) static LIBRARIES: &[Entry] = &[
-    plugin("all_example", Periodic, &[Reload, Rename]),
+    plugin("all_example", Periodic, &[ToleratesSecondConfig, Reload, Rename]),
+    plugin("amdgpu_sampler", Periodic, &[Reload, Rename, LoadTwice]),
     plugin(
         "app_sampler",
         EventDriven,
-        &[Reload, Rename, LoadTwice, ReadsMessages, HasSetsPerJob, SchemasContain("app_sampler")],
+        &[
+            ToleratesSecondConfig,
+            Reload,
+            Rename,
+            LoadTwice,
+            ReadsMessages,
+            HasSetsPerJob,
+            SchemasContain("app_sampler"),
+        ],
     ),
     plugin("appinfo", EventDriven, &[Reload, Rename, KeepsEndedSets]),
     plugin("aries_linkstatus", Periodic, &[Reload, Rename]),
@@ -71,12 +80,13 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin("aries_mmr_configurable", Periodic, &[Rename]).on(V4_4, &[Reload]),
     plugin("aries_nic_mmr", Periodic, &[Reload, Rename]),
     plugin("aries_rtr_mmr", Periodic, &[Reload, Rename]),
-    plugin("array_example", Periodic, &[Reload, Rename]),
+    plugin("array_example", Periodic, &[ToleratesSecondConfig, Reload, Rename]),
     plugin(
         "blob_msg_writer",
         Consumer,
         &[
             Requires(&["container", "message_tag|message_channel", "path"]),
+            ToleratesSecondConfig,
             Rename,
             HangsAfterRefusal,
             Knows(BLOB_WRITER_OPTIONS),
@@ -89,6 +99,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
         Consumer,
         &[
             Requires(&["container", "path", "stream"]),
+            ToleratesSecondConfig,
             Rename,
             HangsAfterRefusal,
             Knows(BLOB_WRITER_OPTIONS),
@@ -96,19 +107,19 @@ pub(super) static LIBRARIES: &[Entry] = &[
         ],
     )
     .on(V4_4, &[Reload]),
-    plugin("clock", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
-    plugin("coretemp", Periodic, &[Reload, Rename, NamedLikeItsSchema, HasLists]),
+    plugin("clock", Periodic, &[ToleratesSecondConfig, Reload, Rename, NamedLikeItsSchema]),
+    plugin("coretemp", Periodic, &[ToleratesSecondConfig, Reload, Rename, NamedLikeItsSchema, HasLists]),
     plugin("cray_aries_r_sampler", Periodic, &[Rename]).on(V4_4, &[Reload]),
     plugin("cray_dvs_sampler", EventDriven, &[Rename]).on(V4_4, &[Reload]),
     plugin("cray_gemini_r_sampler", Periodic, &[Rename]).on(V4_4, &[Reload]),
     plugin("cray_power_sampler", Periodic, &[Rename]).on(V4_4, &[Reload]),
-    plugin("curated_metrics", Periodic, &[Reload, Rename, LoadTwice, UnloadNeedsUse, HasLists]),
+    plugin("curated_metrics", Periodic, &[Reload, Rename, LoadTwice, HasLists]),
     plugin("cxi_sampler", Periodic, &[Reload, Rename, LoadTwice, HasLists]),
     plugin("daos_sampler", EventDriven, &[Reload, Rename, RejectsEmptyComponentId]),
-    plugin("darshan_stream_store", Consumer, &[Requires(&["path"]), Rename, ReadsStreams])
+    plugin("darshan_stream_store", Consumer, &[Requires(&["path"]), ToleratesSecondConfig, Rename, ReadsStreams])
         .on(V4_4, &[Reload, UnloadNeedsUse]),
     plugin("dcgm_sampler", Periodic, &[Rename]).on(V4_4, &[Reload]),
-    plugin("dstat", Periodic, &[Reload, Rename, AcceptsOnly(DSTAT_OPTIONS)]),
+    plugin("dstat", Periodic, &[ToleratesSecondConfig, Reload, Rename, AcceptsOnly(DSTAT_OPTIONS)]),
     plugin("edac", Periodic, &[Reload, Rename]),
     plugin(
         "file_importer",
@@ -124,18 +135,25 @@ pub(super) static LIBRARIES: &[Entry] = &[
             HasSetsPerJob,
         ],
     ),
-    plugin("filesingle", Periodic, &[Requires(&["conf"]), Reload, Rename, LoadTwice]),
-    plugin("fptrans", Periodic, &[Reload, Rename]),
+    plugin("filesingle", Periodic, &[Requires(&["conf"]), ToleratesSecondConfig, Reload, Rename, LoadTwice]),
+    plugin("fptrans", Periodic, &[ToleratesSecondConfig, Reload, Rename]),
     plugin(
         "generic_sampler",
         Periodic,
-        &[Requires(&["mx"]), Reload, Rename, CreatesSetLate, CrashesWithout { option: "producer", given: &[] }],
+        &[
+            Requires(&["mx"]),
+            ToleratesSecondConfig,
+            Reload,
+            Rename,
+            CreatesSetLate,
+            CrashesWithout { option: "producer", given: &[] },
+        ],
     ),
     plugin("gpumetrics", Periodic, &[Reload, Rename]),
     plugin("grptest", Periodic, &[]),
     plugin("hello_ldms_msg", Consumer, &[Reload, Rename, UnloadNeedsUse, ReadsMessages]),
     plugin("hello_sampler", Consumer, &[Reload, Rename, ReadsStreams]),
-    plugin("hfclock", Periodic, &[Reload, Rename]).on(V4_5, &[CrashesOnConfig]),
+    plugin("hfclock", Periodic, &[ToleratesSecondConfig, Reload, Rename]).on(V4_5, &[CrashesOnConfig]),
     plugin("hweventpapi", EventDriven, &[Reload, Rename, KeepsEndedSets, HasSetsPerJob]),
     plugin("ibm_occ", Periodic, &[Reload, Rename]),
     plugin("ibmad_records_sampler", Periodic, &[Reload, Rename]),
@@ -144,12 +162,17 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin("ipmireader", Periodic, &[Reload, Rename]),
     plugin("ipmisensors", Periodic, &[Reload, Rename]),
     plugin("jobid", Periodic, &[Reload, RejectsEmptyComponentId, MakesJobSet]),
-    plugin("jobinfo", EventDriven, &[Reload, Rename, MakesJobSet, KeepsEndedSets, SchemasContain("jobinfo")]),
+    plugin(
+        "jobinfo",
+        EventDriven,
+        &[ToleratesSecondConfig, Reload, Rename, MakesJobSet, KeepsEndedSets, SchemasContain("jobinfo")],
+    ),
     plugin(
         "json_stream_sampler",
         EventDriven,
         &[
             Requires(&["instance_fmt", "stream"]),
+            ToleratesSecondConfig,
             Reload,
             Rename,
             LoadTwice,
@@ -159,22 +182,39 @@ pub(super) static LIBRARIES: &[Entry] = &[
         ],
     ),
     plugin("kgnilnd", Periodic, &[Reload, Rename]),
-    plugin("kokkos_appmon_store", Consumer, &[Requires(&["path"]), Rename, ReadsStreams])
+    plugin("kokkos_appmon_store", Consumer, &[Requires(&["path"]), ToleratesSecondConfig, Rename, ReadsStreams])
         .on(V4_4, &[Reload, UnloadNeedsUse]),
-    plugin("kokkos_store", Consumer, &[Requires(&["path"]), Rename, ReadsStreams]).on(V4_4, &[Reload, UnloadNeedsUse]),
+    plugin("kokkos_store", Consumer, &[Requires(&["path"]), ToleratesSecondConfig, Rename, ReadsStreams])
+        .on(V4_4, &[Reload, UnloadNeedsUse]),
     plugin("ldms_geopm_sampler", Periodic, &[Reload, Rename]),
-    plugin("linux_proc_sampler", EventDriven, &[ReadsMessages, HasSetsPerJob, SchemasContain("linux_proc_sampler")])
-        .on(V4_4, &[Reload]),
-    plugin("linux_proc_sampler_argv_store", Consumer, &[Requires(&["path"]), Rename, ReadsStreams])
-        .on(V4_4, &[Reload, UnloadNeedsUse]),
-    plugin("linux_proc_sampler_env_store", Consumer, &[Requires(&["path"]), Rename, ReadsStreams])
-        .on(V4_4, &[Reload, UnloadNeedsUse]),
-    plugin("linux_proc_sampler_files_store", Consumer, &[Requires(&["path"]), Rename, ReadsStreams])
-        .on(V4_4, &[Reload, UnloadNeedsUse]),
-    plugin("list_sampler", Periodic, &[Reload, Rename]),
-    plugin("lnet_stats", Periodic, &[Reload, Rename, NamedLikeItsSchema, SkipsSamples]),
-    plugin("loadavg", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
-    plugin("lustre2_client", Periodic, &[Rename]).on(V4_4, &[Reload]),
+    plugin(
+        "linux_proc_sampler",
+        EventDriven,
+        &[ToleratesSecondConfig, ReadsMessages, HasSetsPerJob, SchemasContain("linux_proc_sampler")],
+    )
+    .on(V4_4, &[Reload]),
+    plugin(
+        "linux_proc_sampler_argv_store",
+        Consumer,
+        &[Requires(&["path"]), ToleratesSecondConfig, Rename, ReadsStreams],
+    )
+    .on(V4_4, &[Reload, UnloadNeedsUse]),
+    plugin(
+        "linux_proc_sampler_env_store",
+        Consumer,
+        &[Requires(&["path"]), ToleratesSecondConfig, Rename, ReadsStreams],
+    )
+    .on(V4_4, &[Reload, UnloadNeedsUse]),
+    plugin(
+        "linux_proc_sampler_files_store",
+        Consumer,
+        &[Requires(&["path"]), ToleratesSecondConfig, Rename, ReadsStreams],
+    )
+    .on(V4_4, &[Reload, UnloadNeedsUse]),
+    plugin("list_sampler", Periodic, &[ToleratesSecondConfig, Reload, Rename]),
+    plugin("lnet_stats", Periodic, &[ToleratesSecondConfig, Reload, Rename, NamedLikeItsSchema, SkipsSamples]),
+    plugin("loadavg", Periodic, &[ToleratesSecondConfig, Reload, Rename, NamedLikeItsSchema]),
+    plugin("lustre2_client", Periodic, &[ToleratesSecondConfig, Rename]).on(V4_4, &[Reload]),
     plugin("lustre2_mds", Periodic, &[Reload, Rename]),
     plugin("lustre2_oss", Periodic, &[Reload, Rename]),
     plugin("lustre_client", EventDriven, &[Reload, Rename, RejectsEmptyComponentId, SchemasContain("lustre")])
@@ -182,39 +222,38 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin("lustre_mdc", EventDriven, &[Reload, SchemasContain("lustre")]).on(SINCE_4_5, &[KeepsJobSet]),
     plugin("lustre_mdt", EventDriven, &[Reload, Rename, HasSetsPerJob, SchemasContain("lustre")]),
     plugin("lustre_ost", EventDriven, &[Reload, Rename, HasSetsPerJob, SchemasContain("lustre")]),
-    plugin("meminfo", Periodic, &[Reload, Rename, LoadTwice, NamedLikeItsSchema]),
+    plugin("meminfo", Periodic, &[ToleratesSecondConfig, Reload, Rename, LoadTwice, NamedLikeItsSchema]),
     plugin("msr_interlagos", Periodic, &[Rename]).on(V4_4, &[Reload]),
     plugin("opa2", Periodic, &[Rename]).on(V4_4, &[Reload]),
-    plugin("papi_sampler", EventDriven, &[ReadsMessages, KeepsEndedSets, HasSetsPerJob, CrashesOnSecondConfig])
-        .on(SINCE_4_5, &[Reload]),
+    plugin("papi_sampler", EventDriven, &[ReadsMessages, KeepsEndedSets, HasSetsPerJob]).on(SINCE_4_5, &[Reload]),
     plugin("perfevent", Periodic, &[Rename]).on(V4_4, &[Reload]),
     plugin("perfevent2", Periodic, &[Reload, Rename, LoadTwice]),
-    plugin("procdiskstats", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
-    plugin("procinterrupts", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
+    plugin("procdiskstats", Periodic, &[ToleratesSecondConfig, Reload, Rename, NamedLikeItsSchema]),
+    plugin("procinterrupts", Periodic, &[ToleratesSecondConfig, Reload, Rename, NamedLikeItsSchema]),
     plugin("procnet", Periodic, &[Rename, NamedLikeItsSchema, HasSetsPerDevice]).on(V4_4, &[Reload]),
-    plugin("procnetdev", Periodic, &[Rename, NamedLikeItsSchema]).on(V4_4, &[Reload]),
-    plugin("procnetdev2", Periodic, &[Reload, Rename, LoadTwice, NamedLikeItsSchema, HasLists]),
+    plugin("procnetdev", Periodic, &[ToleratesSecondConfig, Rename, NamedLikeItsSchema]).on(V4_4, &[Reload]),
+    plugin("procnetdev2", Periodic, &[ToleratesSecondConfig, Reload, Rename, LoadTwice, NamedLikeItsSchema, HasLists]),
     plugin("procnfs", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
-    plugin("procstat", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
-    plugin("procstat2", Periodic, &[Reload, Rename, HasLists]),
+    plugin("procstat", Periodic, &[ToleratesSecondConfig, Reload, Rename, NamedLikeItsSchema]),
+    plugin("procstat2", Periodic, &[ToleratesSecondConfig, Reload, Rename, HasLists]),
     plugin("rapl", Periodic, &[Reload, Rename, UnloadNeedsUse]),
     plugin("rdc_sampler", Periodic, &[Rename]).on(V4_4, &[Reload]),
-    plugin("record_sampler", Periodic, &[Reload, Rename]),
+    plugin("record_sampler", Periodic, &[ToleratesSecondConfig, Reload, Rename]),
     plugin("sampler_atasmart", Periodic, &[Reload, Rename]),
     plugin("shm_sampler", EventDriven, &[Reload, Rename, KeepsEndedSets, HasSetsPerJob]),
     plugin("slingshot_info", Periodic, &[Reload, Rename]),
     plugin("slingshot_metrics", Periodic, &[Reload, Rename]),
-    plugin("slingshot_switch", Periodic, &[Reload, Rename]),
+    plugin("slingshot_switch", Periodic, &[Reload, Rename]).on(&[LdmsVersion::Main], &[LoadTwice]),
     plugin("slingshot_switch_1", Periodic, &[Reload, Rename]),
     plugin(
         "slurm_sampler",
         EventDriven,
-        &[Reload, SamplesMessages, ReadsMessages, MakesJobSet, SchemasContain("slurm")],
+        &[ToleratesSecondConfig, Reload, SamplesMessages, ReadsMessages, MakesJobSet, SchemasContain("slurm")],
     ),
     plugin(
         "slurm_sampler2",
         EventDriven,
-        &[Reload, SamplesMessages, ReadsMessages, MakesJobSet, SchemasContain("slurm")],
+        &[ToleratesSecondConfig, Reload, SamplesMessages, ReadsMessages, MakesJobSet, SchemasContain("slurm")],
     ),
     plugin("store_amqp", Store, &[Reload, Rename, SendsRows, NeedsContainer]).on(SINCE_4_5, &[CrashesOnFlush]),
     plugin(
@@ -222,6 +261,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
         Store,
         &[
             Requires(&["path"]),
+            ToleratesSecondConfig,
             Rename,
             NeedsContainer,
             NeedsExistingPath,
@@ -235,6 +275,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
         "store_avro_kafka",
         Store,
         &[
+            ToleratesSecondConfig,
             Reload,
             Rename,
             LoadTwice,
@@ -251,41 +292,60 @@ pub(super) static LIBRARIES: &[Entry] = &[
         "store_csv",
         Store,
         &[
-            Requires(&["path|opt_file"]),
+            Requires(&["path|opt_file|use_stdout"]),
+            ToleratesSecondConfig,
             ChecksCsvOptions,
             DerivesContainers,
             Reload,
             Rename,
             LoadTwice,
             Decompose,
-            CallProvesRow,
             NeedsContainer,
             NeedsOwnFiles,
             CrashesOnEmptyList,
             AppendsToFile,
         ],
     ),
-    plugin("store_flatfile", Store, &[Requires(&["path"]), Rename, NeedsContainer, NeedsOwnFiles, CrashesOnReopen])
-        .on(V4_4, &[Reload]),
+    plugin(
+        "store_flatfile",
+        Store,
+        &[Requires(&["path"]), ToleratesSecondConfig, Rename, NeedsContainer, NeedsOwnFiles, CrashesOnReopen],
+    )
+    .on(V4_4, &[Reload]),
     plugin(
         "store_function_csv",
         Store,
         &[Requires(&["derivedconf", "path"]), JamsOnWrongRollover, Reload, Rename, NeedsContainer, NeedsOwnFiles],
     ),
-    plugin("store_influx", Store, &[Requires(&["host_port"]), Reload, Rename, SendsRows, NeedsContainer])
-        .on(SINCE_4_5, &[CrashesOnFlush]),
+    plugin(
+        "store_influx",
+        Store,
+        &[Requires(&["host_port"]), ToleratesSecondConfig, Reload, Rename, SendsRows, NeedsContainer],
+    )
+    .on(SINCE_4_5, &[CrashesOnFlush]),
     plugin(
         "store_kafka",
         Store,
-        &[Rename, Decompose, SendsRows, QueuesRows, NeedsContainer, NeedsDecomposition, NeedsConfig, ConfiguredOnce],
+        &[
+            ToleratesSecondConfig,
+            Rename,
+            Decompose,
+            SendsRows,
+            QueuesRows,
+            NeedsContainer,
+            NeedsDecomposition,
+            NeedsConfig,
+            ConfiguredOnce,
+        ],
     )
     .on(V4_4, &[Reload]),
-    plugin("store_none", Store, &[Reload, Rename]).on(SINCE_4_5, &[CrashesOnFlush]),
+    plugin("store_none", Store, &[ToleratesSecondConfig, Reload, Rename]).on(SINCE_4_5, &[CrashesOnFlush]),
     plugin(
         "store_papi",
         Store,
         &[
             Requires(&["path"]),
+            ToleratesSecondConfig,
             Reload,
             Rename,
             NeedsContainer,
@@ -303,6 +363,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
         Store,
         &[
             Requires(&["path"]),
+            ToleratesSecondConfig,
             Reload,
             Rename,
             NeedsContainer,
@@ -318,6 +379,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
         Store,
         &[
             Requires(&["path"]),
+            ToleratesSecondConfig,
             Reload,
             Rename,
             LoadTwice,
@@ -335,8 +397,12 @@ pub(super) static LIBRARIES: &[Entry] = &[
     .on(V4_4, &[UnloadNeedsUse]),
     plugin("store_test", Store, &[Reload, Rename, LoadTwice, Decompose]),
     plugin("store_timescale", Store, &[Reload, Rename, SendsRows, NeedsContainer]).on(SINCE_4_5, &[CrashesOnFlush]),
-    plugin("store_tutorial", Store, &[Requires(&["path"]), Reload, Rename, NeedsContainer, NeedsOwnFiles])
-        .on(SINCE_4_5, &[CrashesOnFlush]),
+    plugin(
+        "store_tutorial",
+        Store,
+        &[Requires(&["path"]), ToleratesSecondConfig, Reload, Rename, NeedsContainer, NeedsOwnFiles],
+    )
+    .on(SINCE_4_5, &[CrashesOnFlush]),
     plugin("stream_csv_store", Consumer, &[Requires(&["container", "path", "stream"]), Reload, Rename, ReadsStreams]),
     plugin(
         "stream_dump",
@@ -353,16 +419,16 @@ pub(super) static LIBRARIES: &[Entry] = &[
         ],
     ),
     plugin("switchx", Periodic, &[Reload, Rename]),
-    plugin("synthetic", Periodic, &[Reload, Rename]),
+    plugin("synthetic", Periodic, &[ToleratesSecondConfig, Reload, Rename]),
     plugin("sysclassib", Periodic, &[Reload, Rename]),
     plugin("syspapi_sampler", Periodic, &[Reload, Rename, ReadsMessages]),
     plugin("test_sampler", Periodic, &[Reload, Rename, LoadTwice]),
     plugin("timer_base", Periodic, &[Reload, Rename, CrashesOnConfig, UnloadNeedsUse]),
-    plugin("tutorial_sampler", Periodic, &[Rename]),
+    plugin("tutorial_sampler", Periodic, &[ToleratesSecondConfig, Rename]),
     plugin("tx2mon", Periodic, &[Reload, Rename]),
-    plugin("variable", Periodic, &[Reload]),
+    plugin("variable", Periodic, &[ToleratesSecondConfig, Reload]),
     plugin("variorum_sampler", Periodic, &[Rename]).on(V4_4, &[Reload]),
-    plugin("vmstat", Periodic, &[Reload, Rename, NamedLikeItsSchema, HasAbout200Metrics]),
+    plugin("vmstat", Periodic, &[ToleratesSecondConfig, Reload, Rename, NamedLikeItsSchema, HasAbout200Metrics]),
     plugin("zfs_leafvdevs", Periodic, &[Rename]).on(V4_4, &[Reload]),
     plugin("zfs_topvdevs", Periodic, &[Reload, Rename]),
     plugin("zfs_zpool", Periodic, &[Reload, Rename]),

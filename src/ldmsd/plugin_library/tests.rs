@@ -37,9 +37,9 @@ fn contradictions(facts: &PluginFacts, version: LdmsVersion) -> Vec<String> {
         ("takes a decomposition", can(Decompose), decomposes),
         ("crashes on config", has(CrashesOnConfig), is_fatal(Trial::Config)),
         (
-            "crashes on a second config",
-            has(CrashesOnSecondConfig) && version == LdmsVersion::V44,
-            is_fatal(Trial::ConfigTwice),
+            "tolerates a second config",
+            has(ToleratesSecondConfig),
+            is_fatal(Trial::ConfigTwice).filter(|it| *it).map(|_| false),
         ),
         ("hangs after a refusal", has(HangsAfterRefusal), is_fatal(Trial::ConfigAfterRefusal)),
         ("accepts an empty ID", !has(RejectsEmptyComponentId), works(Trial::ConfigWithEmptyId)),

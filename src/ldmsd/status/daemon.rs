@@ -1,16 +1,43 @@
-//! The version of a daemon ([`crate::ldmsd::protocol::daemon`]).
+//! The responses that describe a daemon itself ([`crate::ldmsd::protocol::daemon`]).
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, serde::Deserialize)]
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::ldmsd::LdmsVersion;
+
+/// The response to `version`. Before 4.5.2, it is not JSON and lacks the release.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct DaemonVersion {
-    /// The version of ldmsd. Releases before 4.5.2 report the version of their plugin interface instead.
     #[serde(rename = "LDMSD Version")]
-    pub ldmsd: Option<String>,
+    pub ldmsd: String,
 }
 
-impl DaemonVersion {
-    /// Parses the response to `version`, which is JSON, or lines of text before 4.5.2.
-    pub fn parse(text: &str) -> DaemonVersion {
-        let of_line = |line: &str| Some(line.strip_prefix("LDMSD Version:")?.trim().to_owned());
-        serde_json::from_str(text).unwrap_or_else(|_| DaemonVersion { ldmsd: text.lines().find_map(of_line) })
+/// The response to `thread_stats`, which has a list for each pool of threads.
+#[derive(Debug, Default, Deserialize)]
+pub struct Threads(BTreeMap<String, Value>);
+
+impl Threads {
+    pub fn workers(&self) -> Option<usize> {
+        self.count("worker_threads")
+    }
+
+    pub fn storage(&self) -> Option<usize> {
+        self.count("storage threads")
+    }
+
+    fn count(&self, pool: &str) -> Option<usize> {
+        self.0.get(pool)?.as_array().map(Vec::len)
+    }
+
+    /// Returns the line of LDMS that has these pools. Only the development branch stores in threads of their own.
+    pub(in crate::ldmsd) fn line(&self) -> Option<LdmsVersion> {
+        let pools = self.0.iter().filter(|(_, value)| value.is_array() || value.is_object());
+        if self.storage().is_some() {
+            Some(LdmsVersion::Main)
+        } else {
+            pools.map(|(name, _)| name).eq(["io_threads", "worker_threads"]).then_some(LdmsVersion::V45)
+        }
     }
 }

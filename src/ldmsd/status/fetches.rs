@@ -3,10 +3,12 @@
 use std::fmt;
 use std::marker::PhantomData;
 
-use serde::de::{MapAccess, Visitor};
+use serde::de::{DeserializeOwned, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
+use super::StatusError;
 use super::field::counter;
+use crate::ldmsd::{Numbering, Response};
 use crate::util::Name;
 
 /// How the fetches of one metric set have ended since its lookup. All updaters of the set share these counters.
@@ -16,10 +18,10 @@ pub struct FetchCounts {
     #[serde(rename = "cnt", deserialize_with = "counter")]
     pub completed: u32,
     /// The fetches that were not made, because the previous one was outstanding.
-    #[serde(rename = "skipped_cnt", default, deserialize_with = "counter")]
+    #[serde(rename = "skipped_cnt", deserialize_with = "counter")]
     pub skipped: u32,
     /// The completed fetches that found no new sample.
-    #[serde(rename = "oversampled_cnt", default, deserialize_with = "counter")]
+    #[serde(rename = "oversampled_cnt", deserialize_with = "counter")]
     pub oversampled: u32,
 }
 
@@ -46,10 +48,32 @@ pub struct CountedSet {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FetchStats(pub Vec<CountedSet>);
 
-impl<'de> Deserialize<'de> for FetchStats {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<FetchStats, D::Error> {
+/// The counter of a metric set on LDMS 4.4.
+#[derive(Deserialize)]
+struct CompletedFetches {
+    #[serde(deserialize_with = "counter")]
+    cnt: u32,
+}
+
+impl From<CompletedFetches> for FetchCounts {
+    fn from(CompletedFetches { cnt }: CompletedFetches) -> FetchCounts {
+        FetchCounts { completed: cnt, ..FetchCounts::default() }
+    }
+}
+
+impl FetchStats {
+    /// # Errors
+    /// The response lacks a counter that its version has.
+    pub fn read(response: &Response, numbering: Numbering) -> Result<FetchStats, StatusError> {
+        match numbering {
+            Numbering::V44 => FetchStats::with_counts::<CompletedFetches>(response),
+            Numbering::V45 => FetchStats::with_counts::<FetchCounts>(response),
+        }
+    }
+
+    fn with_counts<C: DeserializeOwned + Into<FetchCounts>>(response: &Response) -> Result<FetchStats, StatusError> {
         let mut all = Vec::new();
-        for (updater, producers) in Entries::<Entries<Entries<FetchCounts>>>::deserialize(deserializer)?.0 {
+        for (updater, producers) in response.json::<Entries<Entries<Entries<C>>>>()?.0 {
             let updater = Name::from(updater);
             for (producer, sets) in producers.0 {
                 let producer = Name::from(producer);
@@ -57,7 +81,7 @@ impl<'de> Deserialize<'de> for FetchStats {
                     updater: updater.clone(),
                     producer: producer.clone(),
                     instance,
-                    counts,
+                    counts: counts.into(),
                 }));
             }
         }
@@ -91,6 +115,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for EntriesVisitor<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ldmsd::codec::WireAttribute;
     use crate::ldmsd::status::parse;
 
     #[test]
@@ -105,7 +130,8 @@ mod tests {
     fn producer_that_is_listed_for_each_expression_keeps_all_its_sets() {
         let counts = r#"{"min":1.0,"max":2.0,"avg":1.5,"cnt":7,"skipped_cnt":2,"oversampled_cnt":1}"#;
         let text = format!(r#"{{"u":{{"n1":{{"n1/a":{counts}}},"n1":{{"n1/b":{counts}}}}},"idle":{{}}}}"#);
-        let FetchStats(sets) = parse(&text).unwrap();
+        let response = Response { msg_no: 1, code: 0, attributes: vec![WireAttribute::json(&text)] };
+        let FetchStats(sets) = FetchStats::read(&response, Numbering::V45).unwrap();
         assert_eq!(Vec::from_iter(sets.iter().map(|set| &*set.instance)), ["n1/a", "n1/b"]);
         assert_eq!(sets[1].counts, FetchCounts { completed: 7, skipped: 2, oversampled: 1 });
     }

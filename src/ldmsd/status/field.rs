@@ -55,13 +55,9 @@ pub(in crate::ldmsd) fn number<'de, D: Deserializer<'de>, T: FromStr>(deserializ
     Ok(text.and_then(|text| text.trim().parse().ok()))
 }
 
-/// Deserializes a number, with or without quotes. Returns zero if the field is not a number.
-pub(in crate::ldmsd) fn number_or_zero<'de, D, T>(deserializer: D) -> Result<T, D::Error>
-where
-    D: Deserializer<'de>,
-    T: FromStr + Default,
-{
-    number(deserializer).map(Option::unwrap_or_default)
+/// Deserializes a number, with or without quotes.
+pub(in crate::ldmsd) fn required_number<'de, D: Deserializer<'de>, T: FromStr>(deserializer: D) -> Result<T, D::Error> {
+    number(deserializer)?.ok_or_else(|| D::Error::custom("expected a number"))
 }
 
 /// Returns the value of a counter. ldmsd prints most of them as 32-bit signed numbers, which turn negative after 2³¹ steps.
@@ -82,12 +78,20 @@ pub(in crate::ldmsd) fn optional_text<'de, D: Deserializer<'de>>(deserializer: D
 
 /// Deserializes `true` or `false`, with or without quotes.
 pub(in crate::ldmsd) fn flag<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
-    let Scalar(text) = Scalar::deserialize(deserializer)?;
-    Ok(text.is_some_and(|text| text.eq_ignore_ascii_case("true")))
+    one_of(deserializer, &[("true", true), ("false", false)])
 }
 
-/// Deserializes a state, and returns whether it is `RUNNING`. Some replies use lowercase.
+/// Deserializes a state, and returns whether it is `RUNNING`.
 pub(in crate::ldmsd) fn is_running<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
-    let Scalar(text) = Scalar::deserialize(deserializer)?;
-    Ok(text.is_some_and(|text| text.eq_ignore_ascii_case("running")))
+    one_of(deserializer, &[("running", true), ("stopped", false), ("stopping", false)])
+}
+
+/// Deserializes one of several words, in any case, and returns its meaning.
+pub(in crate::ldmsd) fn one_of<'de, D: Deserializer<'de>, T: Copy>(
+    deserializer: D,
+    words: &[(&str, T)],
+) -> Result<T, D::Error> {
+    let text = Scalar::deserialize(deserializer)?.0.unwrap_or_default();
+    let found = words.iter().find(|(word, _)| text.eq_ignore_ascii_case(word));
+    found.map(|(_, meaning)| *meaning).ok_or_else(|| D::Error::custom(format!("unknown word `{text}`")))
 }

@@ -1,7 +1,8 @@
 //! The status replies of an ldmsd as Rust types ([`crate::ldmsd::protocol::status_replies`]).
 //!
-//! Parsing is lenient: unknown fields are ignored, absent fields are `None` or empty, numbers may be quoted, and an
-//! unknown state maps to the most conservative known state.
+//! Unknown fields are ignored, and numbers may be quoted. A response does not parse if it lacks a field, or has an unknown
+//! state: a default would turn what maestro cannot read into a claim that something is absent. The few optional fields
+//! are `None` if they are missing, and no decision takes that for a value.
 //!
 //! `response.json::<Vec<ObservedProducer>>()` parses the response to `prdcr_status`. The other commands have these
 //! types:
@@ -12,8 +13,8 @@
 //! | `prdcr_set_status` | `Vec<`[`CollectedSet`]`>` |
 //! | `prdcr_stats` | [`ProducerCounts`] |
 //! | `set_stats` | [`SetMemory`] |
-//! | `store_time_stats` | a [`PolicyStats`] for each storage policy |
-//! | `update_time_stats` | [`FetchStats`] |
+//! | `store_time_stats` | [`PolicyStats::read`] |
+//! | `update_time_stats` | [`FetchStats::read`] |
 //! | `stream_status` | [`StreamStats`] |
 //! | `msg_stats` | [`MessageStats`] |
 //! | `prdcr_listen_status` | `Vec<`[`ObservedListener`](super::observation::ObservedListener)`>` |
@@ -23,7 +24,8 @@
 //! | `plugn_status` | `Vec<`[`ObservedPlugin`](super::observation::ObservedPlugin)`>` |
 //! | `plugn_sets` | `Vec<`[`PluginSets`](super::observation::PluginSets)`>` |
 //! | `cfg_cntr` | [`config_counter`](crate::ldmsd::Response::config_counter) |
-//! | `version` | [`DaemonVersion::parse`] |
+//! | `version` | [`DaemonVersion`] |
+//! | `thread_stats` | [`Threads`] |
 //! | directory | [`SetInfo`] |
 
 mod daemon;
@@ -35,7 +37,7 @@ mod received;
 mod set;
 mod stored;
 
-pub use daemon::DaemonVersion;
+pub use daemon::{DaemonVersion, Threads};
 pub use fetches::{CountedSet, FetchCounts, FetchStats};
 pub use json::{StatusError, parse};
 pub use producer::{CollectedSet, ProducerCounts, SetMemory, SetState};

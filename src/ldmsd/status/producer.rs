@@ -1,13 +1,12 @@
 //! The responses to the inexpensive queries about an aggregator's metric sets and producers
 //! ([`crate::ldmsd::protocol::status_replies`]).
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 
-use super::field::number;
+use super::field::{number, one_of};
 
 /// The state of a metric set on an aggregator.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Deserialize)]
-#[serde(from = "String")]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub enum SetState {
     /// Known only by name: no updater covers the set yet, its lookup has failed, or it has been deleted.
     #[default]
@@ -27,14 +26,12 @@ impl SetState {
     }
 }
 
-impl From<String> for SetState {
-    fn from(word: String) -> SetState {
-        match word.to_ascii_uppercase().as_str() {
-            "LOOKUP" => SetState::LookingUp,
-            "READY" => SetState::Ready,
-            "UPDATING" => SetState::Updating,
-            _ => SetState::Unready,
-        }
+impl<'de> Deserialize<'de> for SetState {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<SetState, D::Error> {
+        use SetState::{LookingUp, Ready, Unready, Updating};
+        let words =
+            [("READY", Ready), ("UPDATING", Updating), ("START", Unready), ("LOOKUP", LookingUp), ("DELETED", Unready)];
+        one_of(deserializer, &words)
     }
 }
 
@@ -43,18 +40,15 @@ impl From<String> for SetState {
 pub struct CollectedSet {
     #[serde(rename = "inst_name")]
     pub instance: String,
-    #[serde(rename = "schema_name", default)]
+    #[serde(rename = "schema_name")]
     pub schema: String,
-    #[serde(default)]
     pub state: SetState,
-
-    #[serde(default)]
     pub producer: String,
     /// The seconds part of the sample's timestamp, since 1970.
-    #[serde(rename = "timestamp.sec", default, deserialize_with = "number")]
+    #[serde(rename = "timestamp.sec", deserialize_with = "number")]
     pub timestamp_s: Option<u64>,
     /// The microseconds part of the sample's timestamp.
-    #[serde(rename = "timestamp.usec", default, deserialize_with = "number")]
+    #[serde(rename = "timestamp.usec", deserialize_with = "number")]
     pub timestamp_us: Option<u32>,
 }
 
@@ -67,7 +61,6 @@ impl CollectedSet {
 
 /// The response to `set_stats`: a daemon's memory for metric sets, both its own and those that it collects.
 #[derive(Debug, Clone, Copy, Default, Deserialize, PartialEq)]
-#[serde(default)]
 pub struct SetMemory {
     /// The number of metric sets.
     #[serde(rename = "active_count")]
@@ -83,7 +76,6 @@ impl Eq for SetMemory {}
 
 /// The response to `prdcr_stats`: the number of producers in each state.
 #[derive(Debug, Clone, Copy, Default, Deserialize, PartialEq, Eq)]
-#[serde(default)]
 pub struct ProducerCounts {
     #[serde(rename = "prdcr_count")]
     pub producers: u64,
@@ -98,9 +90,9 @@ pub struct ProducerCounts {
     pub connected: u64,
     #[serde(rename = "stopping_count")]
     pub stopping: u64,
-    /// Producers that advertise themselves and are not started.
+    /// Producers that advertise themselves and are not started; `None` before LDMS 4.4.5.
     #[serde(rename = "standby_count")]
-    pub standby: u64,
+    pub standby: Option<u64>,
     #[serde(rename = "set_count")]
     pub sets: u64,
 }

@@ -31,10 +31,16 @@ struct StreamEntry {
     recv: StreamCounters,
 }
 
-/// A stream without messages has no counters.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct StreamCounters {
+#[derive(Deserialize)]
+#[serde(untagged, deny_unknown_fields)]
+enum StreamCounters {
+    Counted(Counted),
+    /// A stream without messages has no counters.
+    Quiet {},
+}
+
+#[derive(Deserialize)]
+struct Counted {
     #[serde(deserialize_with = "counter")]
     count: u64,
     #[serde(deserialize_with = "number")]
@@ -65,7 +71,10 @@ impl<'de> Deserialize<'de> for StreamStats {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<StreamStats, D::Error> {
         let mut entries = BTreeMap::<String, StreamEntry>::deserialize(deserializer)?;
         entries.remove(ALL_STREAMS);
-        let received = |(name, StreamEntry { recv })| (name, Received::new(recv.count, recv.last_ts));
+        let received = |(name, StreamEntry { recv })| match recv {
+            StreamCounters::Counted(Counted { count, last_ts }) => (name, Received::new(count, last_ts)),
+            StreamCounters::Quiet {} => (name, Received::default()),
+        };
         Ok(StreamStats(entries.into_iter().map(received).collect()))
     }
 }

@@ -106,7 +106,6 @@ pub(crate) fn short_digest(digest: &str) -> Option<u64> {
 
 #[derive(Deserialize)]
 struct Directory {
-    #[serde(default)]
     directory: Vec<Entry>,
 }
 
@@ -114,37 +113,25 @@ struct Directory {
 #[derive(Deserialize)]
 struct Entry {
     name: String,
-    #[serde(default)]
     schema: String,
-    #[serde(default)]
-    digest: String,
+    digest: Option<String>,
     card: Option<u32>,
-    #[serde(default)]
     flags: String,
-    #[serde(default)]
     meta_size: u64,
-    #[serde(default)]
     data_size: u64,
-    #[serde(default)]
     heap_size: u64,
-    #[serde(default)]
     timestamp: Timestamp,
-    #[serde(default)]
     duration: Timestamp,
     /// Some daemons write the ID of the user `nobody` as -1.
-    #[serde(default)]
     uid: i64,
-    #[serde(default)]
     gid: i64,
     /// The permissions in the format of `ls -l`.
-    #[serde(default)]
     perm: String,
-    #[serde(default, deserialize_with = "nullable_list")]
+    #[serde(deserialize_with = "nullable_list")]
     info: Vec<Info>,
 }
 
-#[derive(Deserialize, Default)]
-#[serde(default)]
+#[derive(Deserialize)]
 struct Timestamp {
     sec: u64,
     usec: u64,
@@ -159,7 +146,7 @@ impl Timestamp {
 #[derive(Deserialize)]
 struct Info {
     key: String,
-    #[serde(default, deserialize_with = "optional_text")]
+    #[serde(deserialize_with = "optional_text")]
     value: Option<String>,
 }
 
@@ -178,7 +165,7 @@ impl From<Entry> for SetInfo {
                 flags if flags.contains('R') => SetOrigin::Remote,
                 _ => SetOrigin::Unknown,
             },
-            metrics: short_digest(&entry.digest),
+            metrics: entry.digest.as_deref().and_then(short_digest),
             metric_count: entry.card,
             name: entry.name,
             schema: entry.schema,
@@ -209,14 +196,5 @@ mod tests {
         assert_eq!(UpdateHint::parse("1000000"), hint(1_000_000, None));
         assert_eq!(UpdateHint::parse("0:0"), None);
         assert_eq!(UpdateHint::parse("often"), None);
-    }
-
-    #[test]
-    fn set_with_only_a_name_is_parsed() {
-        let sets =
-            SetInfo::from_directory(&[br#"{"directory":[{"name":"a"}]}"#.to_vec(), br#"{"directory":[]}"#.to_vec()]);
-        let sets = sets.unwrap();
-        assert_eq!((sets.len(), sets[0].name.as_str(), sets[0].origin), (1, "a", SetOrigin::Unknown));
-        assert_eq!(sets[0].update_hint, None);
     }
 }

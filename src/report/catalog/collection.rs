@@ -32,6 +32,7 @@ pub enum CollectionObstacle {
         is_only_aggregator: bool,
     },
     AggregatorUnresponsive,
+    AggregatorUnreadable,
     DaemonDown {
         reason: StatusReason,
     },
@@ -126,6 +127,10 @@ impl CollectionObstacle {
             CollectionObstacle::ListenerFailed => {
                 "The ldmsd could not open the port of the producer. Fix the cause that COMMAND_REJECTED gives, and then \
                  restart that ldmsd."
+            }
+            CollectionObstacle::AggregatorUnreadable => {
+                "maestro cannot read the responses of an aggregator, which may be collecting them. See \
+                 RESPONSE_UNREADABLE."
             }
             CollectionObstacle::Unmanaged => {
                 "The maestro instance that manages this group is not responding. The daemons keep running unchanged."

@@ -138,6 +138,46 @@ conditions! {
             .object(subject)
     }
 
+    /// Changes wait, because they use a variable whose `env` the daemons have refused.
+    CONFIG_WITHHELD = VariableAwaited {
+        daemons: NameSet,
+        variable: String,
+        /// The first object that waits, such as `plugin csv`.
+        subject: String,
+        /// The storage policies that store nothing meanwhile.
+        idle_policies: NameSet,
+    } => {
+        let places = list(daemons);
+        let what = format!("maestro withholds {subject} from {places}, because ldmsd has refused to set `{variable}`");
+        let (condition, effect) = if idle_policies.is_empty() {
+            (Condition::warning(what), "")
+        } else {
+            let condition = Condition { policies: idle_policies.clone(), ..Condition::critical(daemons.len(), what) };
+            (condition, "Data is not being stored. ")
+        };
+        condition
+            .advice(format!(
+                "{effect}Everything that uses `${{{variable}}}` waits. Allow `env` on the ldmsd, or start it from a \
+                 generated file, or remove the variable from `environment` and set it where the ldmsd starts."
+            ))
+            .resolution(format!("nothing waits for variable `{variable}`"))
+            .affecting(daemons)
+            .object(format!("variable {variable}"))
+    }
+
+    /// A plugin has not answered its `load` or `config` in time.
+    PLUGIN_CONFIG_SLOW = PluginConfigSlow { daemons: NameSet, plugin: Name } => {
+        Condition::warning(format!("plugin {plugin} has not finished its configuration on {}", list(daemons)))
+            .advice(
+                "The ldmsd executes no other command meanwhile. maestro repeats the configuration once the ldmsd \
+                 responds, and then waits up to 10 minutes. Check the devices, files and services that the plugin \
+                 opens. If it is always this slow, raise `--timeout`.",
+            )
+            .resolution(format!("plugin {plugin} no longer delays its ldmsd"))
+            .affecting(daemons)
+            .object(plugin)
+    }
+
     /// A plugin cannot be reloaded, so it keeps a configuration that differs from the configured one.
     PLUGIN_NEEDS_RESTART = PluginNeedsRestart { daemons: NameSet, plugin: Name } => {
         let places = list(daemons);
@@ -320,25 +360,12 @@ conditions! {
             .affecting(daemons)
     }
 
-    /// Re-creating metric sets would deadlock a daemon, and another instance manages some of its collectors.
-    SET_DELETION_DEFERRED = SetDeletionDeferred { daemons: NameSet } => {
-        let places = list(daemons);
-        Condition::advisory(format!("plugins on {places} are still using their previous configuration"))
-            .advice(
-                "The change requires re-creating metric sets, which could deadlock an ldmsd of the development branch. \
-                 Restart the affected ldmsds to apply the new configuration.",
-            )
-            .resolution("the plugins are using the current configuration")
-            .until_restart()
-            .affecting(daemons)
-    }
-
     /// A change would delete metric sets that a temporary updater fetches, on a store that maestro cannot reach.
     SET_DELETION_DEFERRED = SetDeletionAwaitsStore { daemons: NameSet, stores: NameSet } => {
         let stores = list(stores);
         Condition::advisory(format!("changes on {} are waiting for {stores} to respond", list(daemons)))
             .advice(format!(
-                "They delete metric sets, which could crash a store of the development branch while it runs a temporary \
+                "They re-create metric sets, which a store of the development branch can lose while it runs a temporary \
                  updater. Restore the connection from maestro to {stores}."
             ))
             .resolution("the changes no longer wait for a store")

@@ -32,6 +32,7 @@ pub mod events;
 pub mod host;
 pub mod instances;
 mod keys;
+pub mod ldms_versions;
 pub mod metric_sets;
 pub mod notifier;
 pub mod plugins;
@@ -55,6 +56,7 @@ pub fn condition_codes() -> BTreeSet<Code> {
         etcd::CODES,
         host::CODES,
         instances::CODES,
+        ldms_versions::CODES,
         metric_sets::CODES,
         notifier::CODES,
         plugins::CODES,

@@ -67,7 +67,7 @@ pub struct Group {
     pub ages: Vec<AgeBucket>,
     #[serde(with = "serde_hostlist")]
     pub stores: NameSet,
-    /// Whether the aggregators do not report which metric sets they store.
+    /// Whether the group has stores. No ldmsd reports the rows that they write.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stores_unseen: bool,
     /// Whether a store of the group sends its rows to a server, so that their delivery cannot be verified.

@@ -40,7 +40,7 @@ pub use rollout::Rollout;
 use serde::{Deserialize, Serialize};
 pub use status_log::StatusLog;
 pub use subscriptions::{Arrivals, Subscribed, SubscriptionKind};
-pub use upgrades::RunningVersion;
+pub use upgrades::{RunningVersion, VersionCaveat};
 
 use crate::report::StatusReason;
 use crate::report::catalog::metric_sets::GroupNotManaged;

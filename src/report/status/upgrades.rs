@@ -3,7 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::Status;
-use crate::util::{Name, NameSet, serde_hostlist};
+use crate::report::Condition;
+use crate::report::catalog::ldms_versions::{LdmsOutdated, LdmsUntested};
+use crate::util::{Name, NameSet, printable, serde_hostlist};
 
 /// The daemons that run one version of LDMS.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -11,14 +13,39 @@ pub struct RunningVersion {
     pub version: String,
     #[serde(with = "serde_hostlist")]
     pub daemons: NameSet,
+    /// `None` for a supported version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub caveat: Option<VersionCaveat>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum VersionCaveat {
+    Newer,
+    Outdated,
+    #[serde(other)]
+    Untested,
+}
+
+impl RunningVersion {
+    pub(super) fn condition(&self) -> Option<Condition> {
+        let (daemons, version) = (self.daemons.clone(), printable(&self.version).into_owned());
+        Some(match self.caveat? {
+            VersionCaveat::Outdated => LdmsOutdated { daemons, version }.into(),
+            caveat => LdmsUntested { daemons, version, is_newer: caveat == VersionCaveat::Newer }.into(),
+        })
+    }
 }
 
 impl Status {
     pub(super) fn add_versions(&mut self, others: Vec<RunningVersion>) {
-        for RunningVersion { version, mut daemons } in others {
+        for RunningVersion { version, mut daemons, caveat } in others {
             match self.versions.iter_mut().find(|known| known.version == version) {
-                Some(known) => known.daemons.append(&mut daemons),
-                None => self.versions.push(RunningVersion { version, daemons }),
+                Some(known) => {
+                    known.daemons.append(&mut daemons);
+                    known.caveat = known.caveat.or(caveat);
+                }
+                None => self.versions.push(RunningVersion { version, daemons, caveat }),
             }
         }
         self.versions.sort_by(|one, other| one.version.cmp(&other.version));

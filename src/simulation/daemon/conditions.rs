@@ -107,15 +107,6 @@ impl Daemon {
         self.block_hanging_plugins(now_us);
     }
 
-    /// Returns how many of a producer's metric sets the daemon has looked up.
-    pub fn copy_count(&self, producer: &str) -> usize {
-        self.looked_up.values().filter(|of| *of == producer).count()
-    }
-
-    pub(in crate::simulation) fn has_copy(&self, producer: &str, instance: &str) -> bool {
-        self.looked_up.get(instance).is_some_and(|of| of == producer)
-    }
-
     /// Returns the memory that the daemon's own sets and its copies use, in bytes.
     pub(super) fn set_memory_used_bytes(&self) -> u64 {
         let own = self.plugins.values().flat_map(|plugin| plugin.sets());

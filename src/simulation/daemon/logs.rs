@@ -37,12 +37,15 @@ impl Daemon {
         if let Some(text) = attributes.get(Attribute::Regex) {
             let regex = regular_expression(text)
                 .map_err(|_| Reply::error(errno::EINVAL, format!("The regular expression '{text}' is invalid.")))?;
-            if !self.logs().any(|log| regex.is_match(&log)) {
+            if self.imitation != LdmsVersion::Main && !self.logs().any(|log| regex.is_match(&log)) {
                 return Err(Reply::error(errno::ENOENT, "The regular expression doesn't match any logs."));
             }
         } else if let Some(name) = attributes.get(Attribute::Name)
             && !self.logs().any(|log| log == name)
         {
+            if self.imitation == LdmsVersion::Main {
+                return Ok(Reply::text(format!("The log '{name}' is not in use yet.")));
+            }
             return Err(Reply::error(errno::ENOENT, format!("The given log {name} does not exist.")));
         }
         Ok(Reply::ok())

@@ -146,21 +146,30 @@ impl Daemon {
                 Reply::error(errno::ENOENT, format!("{word} '{name}' not found."))
             });
         }
-        // The development branch reports an unconfigured instance as "running", before it parses the interval.
-        let never_configured = !plugin.configured && self.imitation == LdmsVersion::Main;
-        if plugin.running.is_some() || plugin.needs_stop || never_configured {
+        let is_main = self.imitation == LdmsVersion::Main;
+        if is_main && !plugin.configured {
+            return Err(Reply::error(libc::EOPNOTSUPP, format!("{word} '{name}' has not been configured yet.")));
+        }
+        if plugin.running.is_some() || plugin.needs_stop {
             return Err(Reply::error(errno::EBUSY, format!("{word} '{name}' is already running.")));
         }
         let invalid = |what: &str, text: &str| Reply::error(errno::EINVAL, format!("{what} '{text}' invalid"));
-        let interval_us = read_interval_us(interval).ok_or_else(|| invalid("interval", interval))?;
+        let interval_us = read_interval_us(interval)
+            .ok_or_else(|| invalid(if is_main { "Interval" } else { "interval" }, interval))?;
         let offset = attributes.get(Attribute::Offset).unwrap_or("0");
         let offset_us = read_interval_us(offset).ok_or_else(|| invalid("offset", offset))?;
-        if interval_us == 0 {
+        // LDMS 4.5.4 no longer crashes, but the older releases of its line do.
+        if interval_us == 0 && !is_main {
             return self.crash("a sampler was started with the interval 0");
         }
-        let Ok(interval_us) = u64::try_from(interval_us) else { return Err(invalid("interval", interval)) };
+        let Ok(interval_us @ 1..) = u64::try_from(interval_us) else { return Err(invalid("interval", interval)) };
         if offset_us.unsigned_abs() > interval_us / 2 {
-            return Err(Reply::error(errno::EINVAL, "Sampler parameters interval and offset are incompatible."));
+            return Err(if is_main {
+                let text = format!("Sampler parameters interval ({interval}) and offset ({offset}) are incompatible.");
+                Reply::error(libc::ERANGE, text)
+            } else {
+                Reply::error(errno::EINVAL, "Sampler parameters interval and offset are incompatible.")
+            });
         }
         let exclusive_thread = attributes.get(Attribute::ExclusiveThread).is_some_and(|value| value != "0");
         plugin.schedule_us = (interval_us, offset_us);

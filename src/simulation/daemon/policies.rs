@@ -261,12 +261,17 @@ impl Daemon {
                 );
             }
             let sets = policy.rows.iter().filter(|_| policy.running).map(|(set, rows)| {
-                let stages = format!(r#""commit":{{"min":3.5,"count":{rows}}}"#);
+                let stages = format!(r#""decomp":{{"min":0.0,"count":0}},"commit":{{"min":3.5,"count":{rows}}}"#);
                 format!(r#""{set}":{{"stage_stats":{{{stages}}}}}"#)
             });
             format!(r#""{name}":{{"sets":{{{}}}}}"#, sets.collect::<Vec<_>>().join(","))
         });
-        Ok(Reply::text(format!("{{{}}}", entries.collect::<Vec<_>>().join(","))))
+        let policies = format!("{{{}}}", entries.collect::<Vec<_>>().join(","));
+        Ok(Reply::text(if self.imitation == LdmsVersion::Main {
+            format!(r#"{{"strgp":{policies}}}"#)
+        } else {
+            policies
+        }))
     }
 
     /// Reports librdkafka's statistics, which only `store_avro_kafka` provides.

@@ -16,6 +16,7 @@ mod munged;
 mod process;
 mod proxy;
 mod real_ldmsd;
+pub mod recordings;
 mod usage;
 mod waiting;
 mod workspace;

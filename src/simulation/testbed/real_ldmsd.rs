@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::{FreePort, Process, eventually};
 use crate::ldmsd::auth::{Auth, AuthMethod};
-use crate::ldmsd::{self, Client, ConnectOptions, LdmsVersion, Numbering, Verb};
+use crate::ldmsd::{self, Build, Client, ConnectOptions, LdmsVersion, Numbering, Verb};
 
 /// A daemon that does not respond within this time counts as hung.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -64,15 +64,19 @@ impl RealDaemon {
         .await
     }
 
-    /// Starts a daemon to find out to which line of releases an ldmsd belongs.
-    pub async fn version(program: &Path) -> LdmsVersion {
+    /// Starts a daemon to find out which build an ldmsd is.
+    pub async fn build(program: &Path) -> Build {
         let daemon = RealDaemon::start(program, &[]);
         let mut client = daemon.connect().await;
         if client.numbering() == Numbering::V44 {
-            return LdmsVersion::V44;
+            return Build::V44;
         }
-        let response = client.request(ldmsd::Command::new(Verb::StrgpPiStats)).await.expect("a response");
-        if response.code == libc::ENOSYS { LdmsVersion::V45 } else { LdmsVersion::Main }
+        let responses = client.request_all(Build::queries().into(), REQUEST_TIMEOUT).await.expect("responses");
+        Build::identify(&responses[0], &responses[1]).expect("a daemon that is not busy")
+    }
+
+    pub async fn version(program: &Path) -> LdmsVersion {
+        RealDaemon::build(program).await.line
     }
 
     /// Returns the release of an ldmsd, such as `4.5.3`. LDMS 4.4 reports its release only on the command line.
@@ -80,6 +84,13 @@ impl RealDaemon {
         let output = Command::new(program).arg("-V").envs(environment(program)).output().expect("an ldmsd");
         let text = String::from_utf8_lossy(&output.stdout);
         text.lines().find_map(|line| line.strip_prefix("LDMSD Version: ")).expect("the output of -V").to_owned()
+    }
+
+    /// Returns the command for another program of the installation, such as `ldms_ls`.
+    pub fn tool(ldmsd: &Path, name: &str) -> Command {
+        let mut command = Command::new(ldmsd.with_file_name(name));
+        command.envs(environment(ldmsd));
+        command
     }
 
     pub fn pid(&self) -> u32 {

@@ -21,9 +21,6 @@ pub(super) struct Link {
     pub(super) with_messages: bool,
     /// The end that has dropped the connection, if the connection is half-open.
     pub(super) forgotten_by: Option<End>,
-    /// How often the source has released a reference to the connection that it did not hold, which is a defect of the
-    /// development branch of ldmsd.
-    pub(super) excess_releases: usize,
 }
 
 impl Link {

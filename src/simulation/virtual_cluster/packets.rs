@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use super::VirtualCluster;
 use super::links::Link;
 use super::silence::End;
-use crate::simulation::daemon::{Daemon, LdmsVersion, Listing, errno};
+use crate::simulation::daemon::{Daemon, Listing, errno};
 
 const LATENCY_US: u64 = 300;
 
@@ -38,8 +38,8 @@ pub(super) enum Packet {
     SetDeleted {
         link: u64,
         instance: String,
-        /// The deletion was caused by a command from maestro, not by a fault.
-        by_command: bool,
+        /// The deletion was caused by a `term` from maestro.
+        by_term: bool,
     },
     /// A daemon detects that the other end has closed the connection.
     Broken {
@@ -116,10 +116,12 @@ impl VirtualCluster {
             Packet::Received { daemon, producer, listing } => {
                 self.with_daemon(&daemon, |daemon, now_us| daemon.listing(&producer, listing, now_us));
             }
-            Packet::SetDeleted { link, instance, by_command } => {
+            Packet::SetDeleted { link, instance, by_term } => {
                 let Some(Link { collector, producer, .. }) = self.links.get(&link).cloned() else { return };
-                if by_command && self.has_store_in_progress(&collector, &producer, &instance) {
-                    self.ended.push((collector.clone(), "a set was deleted while it was fetched to be stored"));
+                if by_term && self.has_store_in_progress(&collector, &producer, &instance) {
+                    // The real loss is rare and silent. An exit makes each occasion for it fail a test.
+                    self.ended
+                        .push((collector.clone(), "a plugin was unloaded while its set was fetched to be stored"));
                     return self.kill(&collector);
                 }
                 self.with_daemon(&collector, |daemon, _| daemon.set_deleted(&producer, &instance));
@@ -147,7 +149,6 @@ impl VirtualCluster {
                 with_streams: self.daemons.get(&caller).is_some_and(Daemon::serves_streams),
                 with_messages: false,
                 forgotten_by: None,
-                excess_releases: 0,
             })
         } else {
             self.daemons.get(&host).map(|source| Link {
@@ -158,7 +159,6 @@ impl VirtualCluster {
                 with_streams: source.serves_streams(),
                 with_messages: false,
                 forgotten_by: None,
-                excess_releases: 0,
             })
         };
         let Some(mut link) = link else { return self.post(Packet::Refused { caller, producer }) };
@@ -201,28 +201,6 @@ impl VirtualCluster {
             (End::Source, Some(producer)) => self.post(Packet::Broken { daemon: link.source, producer }),
             (End::Source, None) => {}
         }
-    }
-
-    /// Simulates a defect of the development branch: deleting a set that several daemons have looked up releases too
-    /// many references to one of their connections. Returns whether that connection has no references left.
-    pub(super) fn over_release(&mut self, name: &str, instance: &str) -> bool {
-        let copies =
-            |link: &Link| self.daemons.get(&link.collector).map_or(0, |daemon| daemon.copy_count(&link.producer));
-        let has_copy = |link: &Link| {
-            self.daemons.get(&link.collector).is_some_and(|daemon| daemon.has_copy(&link.producer, instance))
-        };
-        let looked_up: Vec<u64> =
-            self.links_from_source(name).into_iter().filter(|id| has_copy(&self.links[id])).collect();
-        if looked_up.len() <= 1 || self.imitation != LdmsVersion::Main {
-            return false;
-        }
-        let Some(last) = looked_up.last() else { return false };
-        // Besides one reference for each set that is still looked up, a connection has four.
-        let is_on_its_way = |mail: &&Packet| matches!(mail, Packet::SetDeleted { link, .. } if link == last);
-        let rest = copies(&self.links[last]).saturating_sub(self.mail.values().filter(is_on_its_way).count() + 1);
-        let Some(link) = self.links.get_mut(last) else { return false };
-        link.excess_releases += looked_up.len() - 1;
-        link.excess_releases > 3 + rest
     }
 
     /// Returns the daemon that a message is for, or `None` for a TCP timer or if the connection is gone.

@@ -227,17 +227,25 @@ async fn hazardous_commands_are_not_sent() {
 #[tokio::test]
 async fn multi_message_directory_is_one_response() {
     let (mut client, mut daemon) = connected().await;
+    let recorded = String::from_utf8(crate::recordings::Recording::named("dir").directory().remove(0)).unwrap();
+    let recorded: serde_json::Value = maestro::ldmsd::status::parse(&recorded).unwrap();
     let serve = async {
         let LdmsMessage::Dir { xid, flags: 0 } = daemon.message().await else { panic!("no DIR") };
         let part = |more, json: &str| Directory { xid, code: 0, kind: 0, more, json: json.into() };
+        let listing = |name| {
+            let mut directory = recorded.clone();
+            directory["directory"][0]["name"] = serde_json::Value::from(name);
+            directory["directory"].as_array_mut().unwrap().truncate(1);
+            directory.to_string()
+        };
         let unsolicited = Directory { xid: xid + 1, ..part(false, "nonsense") };
         for message in [
-            LdmsMessage::DirReply(part(true, r#"{ "directory" : [{"name":"a"}]}"#)),
+            LdmsMessage::DirReply(part(true, &listing("a"))),
             LdmsMessage::DirReply(unsolicited),
             LdmsMessage::DirUpdate(part(false, "nonsense")),
             LdmsMessage::Other { xid: 0, command: 10, body: vec![0; 8] },
             LdmsMessage::DirReply(part(true, r#"{ "directory" : []}"#)),
-            LdmsMessage::DirReply(part(false, r#"{ "directory" : [,{"name":"b"}]}"#)),
+            LdmsMessage::DirReply(part(false, &listing("b"))),
         ] {
             daemon.send_message(message).await;
         }

@@ -24,19 +24,21 @@ impl Conversation {
 
     /// Sends a command even if it is hazardous, and updates the hazard context from the response.
     fn send(&mut self, line: &str) -> i32 {
-        let command = command(line);
-        let attributes: Vec<_> = command.attributes.iter().map(|(key, value)| (*key, value.as_str())).collect();
-        let reply = self.daemon.request(command.verb, &attributes, NOW_US);
-        let mut response = Response { msg_no: 1, code: reply.code, attributes: Vec::new() };
-        response.attributes.extend(reply.text.map(maestro::ldmsd::codec::WireAttribute::json));
-        self.context.learn(&command, &response);
-        reply.code
+        self.send_all(&[command(line)])[0].code
+    }
+
+    fn send_all(&mut self, commands: &[Command]) -> Vec<Response> {
+        let respond = |command: &Command| {
+            let attributes: Vec<_> = command.attributes.iter().map(|(key, value)| (*key, value.as_str())).collect();
+            self.daemon.request(command.verb, &attributes, NOW_US).to_response(1)
+        };
+        let responses: Vec<Response> = commands.iter().map(respond).collect();
+        self.context.learn(commands, &responses);
+        responses
     }
 
     fn learn(&mut self) {
-        for query in self.context.questions() {
-            self.send(&query.to_string());
-        }
+        self.send_all(&self.context.questions());
     }
 
     fn withholds(&self, line: &str) -> Option<Hazard> {
@@ -70,7 +72,7 @@ fn assert_fatal(version: LdmsVersion, before: &[&str], fatal: &str) {
 fn fatal_commands_are_withheld() {
     assert_fatal(LdmsVersion::V44, &[], "set_stats");
     let sampler = ["load name=meminfo", "config name=meminfo producer=n1 instance=n1/meminfo"];
-    for version in ALL_VERSIONS {
+    for version in [LdmsVersion::V44, LdmsVersion::V45] {
         assert_fatal(version, &sampler, "start name=meminfo interval=0");
     }
     let producer = "prdcr_add name=p type=active xprt=sock host=127.0.0.1 port=1 reconnect=1s";

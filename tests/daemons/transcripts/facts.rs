@@ -20,8 +20,17 @@ pub(super) const STATE_QUERIES: [Verb; 8] = [
 ];
 
 /// The beginnings of the keys whose values change from run to run.
-const VOLATILE_KEYS: [&str; 7] =
-    ["libpath", "timestamp.", "duration.", "outstanding count", "oversampled count", "compute_time", "set_load"];
+const VOLATILE_KEYS: [&str; 9] = [
+    "libpath",
+    "timestamp.",
+    "duration.",
+    "outstanding count",
+    "oversampled count",
+    "compute_time",
+    "set_load",
+    "daemon_start",
+    "daemon_uptime",
+];
 
 /// A longer list of metrics is that of a whole metric set, which depends on the kernel.
 const MAX_LISTED_METRICS: usize = 20;
@@ -82,7 +91,10 @@ fn json_facts(placeholders: &Placeholders, verb: Verb, response: &Response) -> V
             .map(|(key, threads)| (key.clone(), json!(threads.as_array().map(Vec::len))))
             .collect(),
         Verb::SetStats => json!({ "active_count": value["active_count"], "mem_total_kb": value["mem_total_kb"] }),
-        Verb::StoreTimeStats => fields.map(|(policy, _)| policy.as_str()).collect(),
+        Verb::StoreTimeStats => {
+            let policies = value.get("strgp").unwrap_or(&value).as_object().into_iter().flatten();
+            policies.map(|(policy, _)| policy.as_str()).collect()
+        }
         _ => normalized(placeholders, "", value),
     }
 }

@@ -25,4 +25,9 @@ pub(super) const KNOWN_DIFFERENCES: &[KnownDifference] = &[
         pattern: r"\] failover_stop: reply/counted ",
         reason: "A real daemon stays busy for up to one failover interval. maestro never sends `failover_stop`",
     },
+    KnownDifference {
+        versions: &[Main],
+        pattern: r"\] log_level level=DEBUG name=\S+: reply/text is .The log \S+ is not in use yet",
+        reason: "A real daemon adds advice to its first sentence",
+    },
 ];

@@ -7,10 +7,12 @@
 //! - `placeholders`: the addresses and paths that differ between runs.
 //! - `facts`: the parts of a reply that are compared.
 //! - `transcript`: the file format.
-//! - `record`: the recorder, an ignored test.
+//! - `comparison`: the differences between a daemon and a transcript.
+//! - `record`: the recorder, and the comparison of an installed ldmsd with its recording. Both are ignored tests.
 //! - `replay`: the test that sends the recorded commands to simulated daemons.
 //! - `known_differences`: where the simulator differs from real daemons, and why.
 
+mod comparison;
 mod facts;
 mod known_differences;
 mod placeholders;

@@ -1,34 +1,63 @@
-//! Records the transcripts of the ldmsd that `MAESTRO_TEST_LDMSD` names, and replaces the fixture of its version.
+//! Records the transcripts of the ldmsd that `MAESTRO_TEST_LDMSD` names, to replace its fixture or to compare with it.
 
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use maestro::ldmsd::{Client, ClientError, Command, Verb};
-use maestro::simulation::testbed::{FreePort, RealDaemon, real_ldmsd};
+use maestro::simulation::testbed::{FreePort, RealDaemon, real_ldmsd, recordings};
 use serde_json::Value;
 use tokio::time::sleep;
 
+use super::comparison::differences;
 use super::facts::{self, STATE_QUERIES};
 use super::placeholders::{DECOMPOSITION, Placeholders};
 use super::sequences::{self, PEER_SETUP, SETTLING_TIME, Sequence, parse_line};
-use super::transcript::{self, Step, Transcript};
+use super::transcript::{self, FOLDER, Step, Transcript};
 
 /// A daemon that does not respond within this time counts as down.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// A state counts once it has lasted this long.
 const STEADY: Duration = Duration::from_millis(250);
 const CONCURRENT_SEQUENCES: usize = 32;
+const ATTEMPTS: usize = 2;
 
 /// The name of this test does not contain `real`, so that a run of the tests with real daemons changes no fixture.
 #[tokio::test]
 #[ignore = "replaces a fixture, and needs an ldmsd: set MAESTRO_TEST_LDMSD"]
 async fn record_transcripts() {
-    let (version, release) = (RealDaemon::version(&real_ldmsd()).await, RealDaemon::release(&real_ldmsd()));
-    let sequences = sequences::scripted().into_iter().chain(sequences::random()).enumerate();
-    let recordings = stream::iter(sequences).map(|(index, sequence)| async move { (index, record(sequence).await) });
-    let mut transcripts: Vec<_> = recordings.buffer_unordered(CONCURRENT_SEQUENCES).collect().await;
+    let transcripts = record_all(sequences::scripted().into_iter().chain(sequences::random())).await;
+    let path = recordings::of_build(FOLDER, &real_ldmsd()).await;
+    transcript::write(&path, RealDaemon::release(&real_ldmsd()), transcripts);
+}
+
+#[tokio::test]
+#[ignore = "tests/check_ldms.sh runs it"]
+async fn installed_ldms_behaves_as_recorded() {
+    let path = recordings::of_build(FOLDER, &real_ldmsd()).await;
+    let mut differing = transcript::read(&path);
+    let mut found = Vec::new();
+    // A stall of the host can change a state, so a sequence counts only if it differs each time.
+    for _ in 0..ATTEMPTS {
+        let sequences = differing.iter().map(|Transcript { sequence, steps }| Sequence {
+            name: sequence.clone(),
+            lines: steps.iter().map(|step| step.line.clone()).collect(),
+        });
+        let played = record_all(sequences).await;
+        let compared = differing.into_iter().zip(played).map(|(recorded, played)| {
+            let found = differences(&recorded, played.steps.into_iter(), "but this build has");
+            (recorded, found)
+        });
+        (differing, found) = compared.filter(|(_, found)| !found.is_empty()).unzip();
+    }
+    assert!(found.is_empty(), "this build differs from {}:\n{}", path.display(), found.concat().join("\n"));
+}
+
+async fn record_all(sequences: impl Iterator<Item = Sequence>) -> Vec<Transcript> {
+    let plays =
+        stream::iter(sequences.enumerate()).map(|(index, sequence)| async move { (index, record(sequence).await) });
+    let mut transcripts: Vec<_> = plays.buffer_unordered(CONCURRENT_SEQUENCES).collect().await;
     transcripts.sort_by_key(|(index, _)| *index);
-    transcript::write(version, release, transcripts.into_iter().map(|(_, transcript)| transcript).collect());
+    transcripts.into_iter().map(|(_, transcript)| transcript).collect()
 }
 
 async fn start() -> (RealDaemon, Client) {

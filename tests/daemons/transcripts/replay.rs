@@ -1,19 +1,19 @@
 //! Sends the recorded commands to simulated daemons on a virtual clock, and compares replies and states.
 
-use std::collections::BTreeSet;
-
 use maestro::ldmsd::status::SetInfo;
 use maestro::ldmsd::{Command, Request, Response, Verb};
 use maestro::simulation::VirtualCluster;
 use maestro::simulation::daemon::{Conditions, LdmsVersion, directory_text};
+use maestro::simulation::testbed::recordings;
 use regex::Regex;
 use serde_json::Value;
 
+use super::comparison::differences;
 use super::facts::{self, STATE_QUERIES};
 use super::known_differences::KNOWN_DIFFERENCES;
 use super::placeholders::Placeholders;
 use super::sequences::{self, PEER_SETUP, SETTLING_TIME, parse_line};
-use super::transcript::{self, Transcript};
+use super::transcript::{self, FOLDER, Step, Transcript};
 
 const SELF: &str = "self";
 const PEER: &str = "peer";
@@ -37,7 +37,7 @@ fn simulated_development_branch_behaves_as_recorded() {
 #[test]
 fn every_scripted_sequence_is_recorded_on_every_version() {
     for version in [LdmsVersion::V44, LdmsVersion::V45, LdmsVersion::Main] {
-        let transcripts = transcript::read(version);
+        let transcripts = transcript::read(&recordings::of_line(FOLDER, version));
         for sequence in sequences::scripted() {
             let transcript = transcripts.iter().find(|transcript| transcript.sequence == sequence.name);
             let is_recorded = transcript.is_some_and(|Transcript { steps, .. }| {
@@ -51,7 +51,10 @@ fn every_scripted_sequence_is_recorded_on_every_version() {
 }
 
 fn assert_behaves_as_recorded(version: LdmsVersion) {
-    let found: Vec<String> = transcript::read(version).iter().flat_map(|recorded| replay(version, recorded)).collect();
+    let found: Vec<String> = transcript::read(&recordings::of_line(FOLDER, version))
+        .iter()
+        .flat_map(|recorded| replay(version, recorded))
+        .collect();
     let known = KNOWN_DIFFERENCES.iter().filter(|known| known.versions.contains(&version));
     let known: Vec<_> = known.map(|known| (Regex::new(known.pattern).unwrap(), known.reason)).collect();
     let unknown = found.iter().filter(|difference| !known.iter().any(|(pattern, _)| pattern.is_match(difference)));
@@ -63,46 +66,13 @@ fn assert_behaves_as_recorded(version: LdmsVersion) {
     assert!(failures.is_empty(), "correct the simulator or known_differences.rs:\n{}", failures.join("\n"));
 }
 
-/// Returns each difference where it first appears, as `[SEQUENCE] LINE: PATH is REAL, simulated VALUE`.
-///
-/// The replay ends where only one side accepts a command or crashes, since the later differences follow from that one.
 fn replay(version: LdmsVersion, transcript: &Transcript) -> Vec<String> {
     let mut simulation = Simulation::new(version);
-    let (mut found, mut previous) = (Vec::new(), BTreeSet::new());
-    for step in &transcript.steps {
-        let (reply, state) = simulation.step(&step.line);
-        let is_down = [&step.state, &state].map(|state| *state == facts::down());
-        let has_parted = is_down.contains(&true) || (step.reply["code"] == 0) != (reply["code"] == 0);
-        let mut new = Vec::new();
-        if is_down.contains(&true) {
-            new.extend(differences("is_down", &is_down[0].into(), &is_down[1].into()));
-        } else if has_parted {
-            new.push(format!("reply is {}, simulated {reply}", step.reply));
-        } else {
-            let current: BTreeSet<String> = differences("state", &step.state, &state).into_iter().collect();
-            new.extend(differences("reply", &step.reply, &reply));
-            new.extend(current.difference(&previous).cloned());
-            previous = current;
-        }
-        found.extend(new.iter().map(|difference| format!("[{}] {}: {difference}", transcript.sequence, step.line)));
-        if has_parted {
-            break;
-        }
-    }
-    found
-}
-
-fn differences(path: &str, real: &Value, simulated: &Value) -> Vec<String> {
-    match (real, simulated) {
-        _ if real == simulated => Vec::new(),
-        (Value::Object(left), Value::Object(right)) => {
-            let keys: BTreeSet<&String> = left.keys().chain(right.keys()).collect();
-            keys.into_iter()
-                .flat_map(|key| differences(&format!("{path}/{key}"), &real[key], &simulated[key]))
-                .collect()
-        }
-        _ => vec![format!("{path} is {real}, simulated {simulated}")],
-    }
+    let steps = transcript.steps.iter().map(|Step { line, .. }| {
+        let (reply, state) = simulation.step(line);
+        Step { line: line.clone(), reply, state }
+    });
+    differences(transcript, steps, "simulated")
 }
 
 /// The daemon under test and its peer, in the surroundings that the recorded daemons had.

@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use clap::ValueEnum;
-use maestro::simulation::daemon::LdmsVersion;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
+
+pub(super) const FOLDER: &str = "transcripts";
 
 pub(super) struct Transcript {
     pub(super) sequence: String,
@@ -41,15 +41,11 @@ enum Line {
 }
 
 pub(super) fn fixture(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/transcripts").join(name)
-}
-
-fn path_of(version: LdmsVersion) -> PathBuf {
-    fixture(&format!("{}.jsonl", version.to_possible_value().unwrap().get_name()))
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures").join(FOLDER).join(name)
 }
 
 /// `release` is the version that the daemon reports.
-pub(super) fn write(version: LdmsVersion, release: String, transcripts: Vec<Transcript>) {
+pub(super) fn write(path: &Path, release: String, transcripts: Vec<Transcript>) {
     let mut lines = vec![Line::Version { ldmsd: release }];
     for Transcript { sequence, steps } in transcripts {
         lines.push(Line::Sequence { sequence });
@@ -64,12 +60,12 @@ pub(super) fn write(version: LdmsVersion, release: String, transcripts: Vec<Tran
         }
     }
     let text: String = lines.iter().map(|line| serde_json::to_string(line).unwrap() + "\n").collect();
-    fs::write(path_of(version), text).unwrap();
+    fs::write(path, text).unwrap();
 }
 
-pub(super) fn read(version: LdmsVersion) -> Vec<Transcript> {
+pub(super) fn read(path: &Path) -> Vec<Transcript> {
     let mut transcripts = Vec::new();
-    for line in fs::read_to_string(path_of(version)).unwrap().lines() {
+    for line in fs::read_to_string(path).unwrap().lines() {
         match serde_json::from_str(line).unwrap() {
             Line::Version { .. } => {}
             Line::Sequence { sequence } => transcripts.push(Transcript { sequence, steps: Vec::new() }),

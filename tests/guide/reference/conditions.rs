@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use maestro::config::model::{Cluster, Removal};
-use maestro::ldmsd::ConfigHazard;
+use maestro::ldmsd::{ConfigHazard, Verb};
 use maestro::report::catalog::balancing::SamplerTooHeavy;
 use maestro::report::catalog::collection::*;
 use maestro::report::catalog::configuration::*;
@@ -17,6 +17,7 @@ use maestro::report::catalog::daemons::*;
 use maestro::report::catalog::etcd::*;
 use maestro::report::catalog::host::*;
 use maestro::report::catalog::instances::*;
+use maestro::report::catalog::ldms_versions::*;
 use maestro::report::catalog::metric_sets::*;
 use maestro::report::catalog::notifier::*;
 use maestro::report::catalog::plugins::*;
@@ -170,6 +171,18 @@ impl Examples {
             hazard: ConfigHazard::CrashesOnConfig { library: "hfclock".into() },
             idle_policy: None,
         });
+        self.add(VariableAwaited {
+            daemons: only("top"),
+            variable: "DATA".into(),
+            subject: "plugin csv".into(),
+            idle_policies: only("meminfo"),
+        });
+        self.add(PluginConfigSlow { daemons: nodes(), plugin: "dcgm".into() });
+        let problem = || "missing field `state`".to_owned();
+        self.add(StateUnreadable { daemons: nodes(), query: "prdcr_status".into(), problem: problem() });
+        self.add(CheckUnreadable { daemons: only("top"), query: Verb::StoreTimeStats, problem: problem() });
+        self.add(LdmsUntested { daemons: nodes(), version: "4.5.9".into(), is_newer: true });
+        self.add(LdmsOutdated { daemons: nodes(), version: "4.5.1.200".into() });
         self.add(PluginOptionsUnknown { daemons: nodes(), plugins: only("vmstat") });
         self.add(PluginNeedsRestart { daemons: nodes(), plugin: "vmstat".into() });
         self.add(ConflictingWriter { daemons: nodes() });
@@ -187,7 +200,6 @@ impl Examples {
         self.add(RemovalNeedsRestart { daemons: nodes(), subject: "setting banner".into() });
         self.add(ReloadNeedsCheckpoint { daemons: nodes(), plugins: only("jobinfo") });
         self.add(SetDeletionAwaitsStore { daemons: nodes(), stores: only("top") });
-        self.add(SetDeletionDeferred { daemons: nodes() });
         self.add(OptionNeedsRestart {
             daemons: nodes(),
             option: "set_memory".into(),

@@ -15,7 +15,7 @@ use maestro::report::status::{
     AgeBucket, Aggregator, Arrivals, Assessment, CodeSummary, Configuration, DaemonCondition, DaemonDetail,
     DaemonState, DataPath, DerivedContainer, Down, Drained, Exempted, Gaps, Group, Hold, Maestro, MemoryUse, Newest,
     Node, NodeRun, Refusal, Rollout, RunningVersion, Samplers, Status, StatusText, Subscribed, SubscriptionKind,
-    Uncollected, UncollectedReason,
+    Uncollected, UncollectedReason, VersionCaveat,
 };
 use maestro::report::{Condition, Gap, LoggedEvent, Moving, Severity};
 use maestro::util::NameSet;
@@ -190,7 +190,11 @@ pub(crate) fn status() -> Status {
     let maestro =
         Maestro { name: "mgmt-1".into(), is_alive: true, leads: true, suspended: Some(text()), silent: Some(text()) };
     Status {
-        versions: vec![RunningVersion { version: "4.5.3".to_owned(), daemons: names() }],
+        versions: vec![RunningVersion {
+            version: "4.5.3".to_owned(),
+            daemons: names(),
+            caveat: Some(VersionCaveat::Newer),
+        }],
         awaiting_restart: names(),
         rollout: Rollout { revision: Some(1), pending: names() },
         cluster: "small".to_owned(),

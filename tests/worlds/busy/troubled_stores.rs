@@ -1,6 +1,6 @@
 //! A store in trouble is described truly, and is not made worse.
 
-use maestro::report::catalog::daemons::{AggregatorDown, StoredTwice};
+use maestro::report::catalog::daemons::AggregatorDown;
 use maestro::report::catalog::metric_sets::SamplesMissed;
 use maestro::report::catalog::storage::SpareStoreMismatch;
 use maestro::report::status::Verdict;
@@ -60,21 +60,14 @@ fn drained_while_slow(version: LdmsVersion, first_delay_ms: u64) -> World {
 
 #[test]
 fn store_that_always_answers_late_is_stopped() {
-    for delay_ms in (1_200..2_900).step_by(200) {
-        let mut world = drained_while_slow(LdmsVersion::V45, delay_ms);
+    let delays_ms = (1_200..2_900).step_by(200);
+    for (version, delay_ms) in delays_ms.flat_map(|ms| [(LdmsVersion::V45, ms), (LdmsVersion::Main, ms)]) {
+        let mut world = drained_while_slow(version, delay_ms);
         let begin_us = world.now_us();
         world.run_for(30 * SECOND_US);
-        assert_eq!(world.inexact_samples(begin_us), [""; 0], "{delay_ms} ms late");
+        assert_eq!(world.inexact_samples(begin_us), [""; 0], "{delay_ms} ms late on {version:?}");
         assert_eq!(world.reported_losses_since(begin_us - 100 * SECOND_US), [""; 0]);
     }
-}
-
-#[test]
-fn late_store_of_the_development_branch_is_only_reported() {
-    let mut world = drained_while_slow(LdmsVersion::Main, 6_000);
-    assert!(!world.samples_doubled(world.now_us() - 20 * SECOND_US).is_empty());
-    let told = conditions(&mut world);
-    assert!(told.contains(&StoredTwice::CODE.to_string()) && told.contains("stop the ldmsd"), "{told}");
 }
 
 #[test]

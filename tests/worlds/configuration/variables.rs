@@ -1,11 +1,13 @@
-//! ldmsd reports values with their variables expanded, which is no reason to re-create an object.
+//! Objects with variables. ldmsd reports their values expanded, which is no reason to re-create them.
 
 use maestro::ldmsd::{Attribute, Command, Verb};
+use maestro::report::catalog::daemon_settings::VariableAwaited;
 use maestro::report::catalog::metric_sets::NotVerified;
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
-use crate::harness::clusters::{TREE, read};
+use crate::harness::clusters::{TREE, edited, read};
+use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::name;
 use crate::harness::variants::{Variant, as_written, use_variants};
 use crate::harness::world::{SECOND_US, World};
@@ -84,4 +86,27 @@ stores: { memory: { daemons: agg, plugin: store_csv, container: all, schema: mem
     world.run_for(90 * SECOND_US);
     let count = |verb| world.history.commands_since(begin_us).filter(|sent| sent.command.verb == verb).count();
     assert_eq!([Verb::Start, Verb::StrgpAdd].map(count), [2, 1], "the new values take effect");
+}
+
+#[test]
+fn store_waits_for_a_refused_variable_only_if_it_uses_it() {
+    use_variants(&[Variant::Peers]);
+    for (path, is_used) in [("'${DATA}/csv'", true), ("/data", false)] {
+        let environment = ("{ names: top, ", "{ names: top, environment: { DATA: /data }, ");
+        let yaml = edited(TREE, &[environment, ("path: /data", &format!("path: {path}"))]);
+        let mut world = World::new(1, LdmsVersion::V45, read(&yaml));
+        world.refuse(&name("top"), Verb::Env);
+        world.start_maestro();
+        world.run_for(90 * SECOND_US);
+        let is_configured = world.sent_since(0).iter().any(|sent| sent.contains("config name=csv"));
+        assert_eq!([is_configured, !world.history.rows.is_empty()], [!is_used; 2], "{path}");
+        assert_eq!(problems(&world).contains(&problem(VariableAwaited::CODE, "variable DATA", "top")), is_used);
+        assert_eq!(world.verdict().0 == Verdict::Critical, is_used);
+        assert_eq!(world.sets_on(&name("top")).len(), 12);
+
+        world.accept(&name("top"));
+        world.run_for(120 * SECOND_US);
+        assert_eq!((world.history.rows.len(), problems(&world)), (6, vec![]));
+        world.skip_convergence_check();
+    }
 }

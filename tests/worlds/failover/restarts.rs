@@ -5,10 +5,10 @@ use maestro::report::catalog::events::failover::CrashLoop;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use crate::harness::clusters::{Layout, TREE, read, with_two_tops};
+use crate::harness::clusters::{Layout, TREE, read};
 use crate::harness::faults::FaultKind;
 use crate::harness::random_worlds::{Draft, VERSIONS};
-use crate::harness::scenarios::{converged_on, converged_world, name};
+use crate::harness::scenarios::{converged_world, name};
 use crate::harness::seeds::run_random_worlds;
 use crate::harness::timeline::{Incident, Time, Timeline, judge_timeline};
 use crate::harness::variants::{Variant, use_variants, use_versions};
@@ -100,23 +100,4 @@ fn draw(seed: u64) -> Timeline {
 pub(crate) fn random_worlds_with_restarting_levels_converge() {
     use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     run_random_worlds(DEFAULT_SEED_COUNT, |seed| draw(seed).among_bystanders(), judge_timeline);
-}
-
-#[test]
-fn deletions_of_earlier_instances_cannot_add_up_to_a_deadlock() {
-    use_variants(&[Variant::Peers]);
-    let mut world = converged_on(LdmsVersion::Main, 1, with_two_tops());
-    for aggregator in ["agg-2", "agg-3"] {
-        world.drain(&name(aggregator));
-    }
-    for node in ["node-2", "node-3", "node-4", "node-5", "node-6"] {
-        world.run_for(30 * SECOND_US);
-        world.start_maestro();
-        world.run_for(10 * SECOND_US);
-        world.toggle_sampler(&name(node));
-    }
-    world.run_for(10 * SECOND_US);
-    assert!(world.is_up(&name("agg-1")));
-    world.configure(with_two_tops());
-    world.assert_converges();
 }

@@ -37,11 +37,6 @@ fn restart_with_standby(world: &mut World, standby: bool) {
         world.violation(Rule::RestartChanges, format!("a producer has moved for standby {standby}"));
     }
     world.violations(Rule::LostWithoutCause, world.lost_samples(begin_us - 5 * SECOND_US));
-    if world.is_development_branch() {
-        // Each daemon had a second connection until now. On the development branch, maestro may have to close both
-        // briefly when sets are deleted.
-        world.history.violations.retain(|violation| violation.rule != Rule::NeedlessStop);
-    }
     world.history.violations.extend(earlier);
 }
 

@@ -163,7 +163,7 @@ impl World {
         // As in the program, the agent chooses its next request before the controller has answered its reports.
         self.poll_agent(name);
         for event in reports {
-            if matches!(event, Report::Down { .. }) {
+            if event.ends_session() {
                 self.schedule_reconnect(name);
             }
             if self.report_delay_us > 0 && self.group_of(name).is_none() {

@@ -7,7 +7,7 @@ use maestro::config::model::{AggregatorGroup, ProducerKind, parse_share_name};
 use maestro::ldmsd::Numbering;
 use maestro::report::catalog::events::balancing::HandoverStarted;
 use maestro::report::catalog::events::daemons::{CommandAbandoned, CommandAccepted};
-use maestro::report::catalog::{daemon_settings, daemons, events, metric_sets, plugins, storage};
+use maestro::report::catalog::{daemon_settings, daemons, events, ldms_versions, metric_sets, plugins, storage};
 use maestro::report::{ClusterEvent, Code, Condition};
 use maestro::util::Name;
 
@@ -31,7 +31,7 @@ const LOST_LATELY_US: u64 = 30 * SECOND_US;
 const AFTER_DEADLINE_US: u64 = 2 * SECOND_US;
 
 /// The conditions that report an error in the configuration or on a daemon. No injected fault may cause one.
-pub(crate) const FINDINGS: [Code; 26] = [
+pub(crate) const FINDINGS: [Code; 29] = [
     daemon_settings::ClustersMixed::CODE,
     daemon_settings::CommandIneffective::CODE,
     daemon_settings::ConflictingWriter::CODE,
@@ -42,10 +42,13 @@ pub(crate) const FINDINGS: [Code; 26] = [
     daemon_settings::OptionNeedsRestart::CODE,
     daemon_settings::PluginChangeDeferred::CODE,
     daemon_settings::ReloadNeedsCheckpoint::CODE,
-    daemon_settings::SetDeletionDeferred::CODE,
+    daemon_settings::SetDeletionAwaitsStore::CODE,
     daemon_settings::SetNamesWillChange::CODE,
     daemons::ClockInexact::CODE,
     daemons::ClockSkew::CODE,
+    ldms_versions::LdmsOutdated::CODE,
+    ldms_versions::LdmsUntested::CODE,
+    ldms_versions::StateUnreadable::CODE,
     metric_sets::SamplesMissed::CODE,
     metric_sets::SetsNotPermitted::CODE,
     metric_sets::UpdaterMatchesNothing::CODE,

@@ -10,17 +10,11 @@ use maestro::util::Name;
 use super::judgement::Rule;
 use super::world::World;
 
-/// The simulator's reason for [`LdmsdDefect::CrashOnWaking`].
-pub(super) const CRASH_ON_WAKING: &str = "a producer was stopped as soon as it went on";
-
 /// The simulator's reason for an exit that a scenario has asked for with `fatal_policies`.
 const FATAL_POLICY: &str = "a fatal storage policy got its second sample";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum LdmsdDefect {
-    /// A storing daemon of the development branch wakes from a hang to a `prdcr_stop`, and crashes. No earlier request
-    /// was unanswered, so maestro could not know of the hang.
-    CrashOnWaking,
     /// A copy of a metric set waits for an update for ever. Only a restart of its producer ends that.
     HungCopy,
     /// A producer stays, because ldmsd has leaked a reference to it.
@@ -34,13 +28,11 @@ impl World {
     }
 
     /// Records the daemons that have exited without an injected fault. They stay down until the faults are cleared.
-    pub(super) fn judge_crashes(&mut self, accepted: Option<LdmsdDefect>) {
+    pub(super) fn judge_crashes(&mut self) {
         for (host, reason) in std::mem::take(&mut self.network.ended) {
             let daemon = self.hosts.iter().find(|(_, other)| **other == host).map(|(daemon, _)| daemon.clone());
-            match (&daemon, accepted) {
-                _ if reason == FATAL_POLICY => {}
-                (Some(daemon), Some(defect)) => self.accept_defect(daemon, defect),
-                _ => self.violation(Rule::DaemonCrashed, format!("the daemon on {host} has died: {reason}")),
+            if reason != FATAL_POLICY {
+                self.violation(Rule::DaemonCrashed, format!("the daemon on {host} has died: {reason}"));
             }
             if let Some(daemon) = daemon {
                 self.record_exit(&daemon, "has died");

@@ -108,13 +108,8 @@ impl World {
         let faults: Vec<&FaultPeriod> = episode.iter().filter_map(|cause| cause.fault).collect();
         let moves = episode.iter().filter(|cause| cause.is_move()).count();
         let is_one_event = moves <= 1 && faults.iter().all(|fault| std::ptr::eq(*fault, faults[0]));
-        // The development branch needs reconnections if several groups collect from one daemon.
-        let needs_renewals = self.is_development_branch() && route.levels.iter().any(|level| level.len() > 1);
         let route_faults = RouteFaults::of(self, route);
         let is_prompt = route_faults.slowness_us(Repair::Move) == 0;
-        if moves > 0 && needs_renewals {
-            return None;
-        }
         let mut rare_us: u64 =
             episode.iter().map(|cause| self.rare_loss_us(route, &route_faults, cause)).sum::<Option<_>>()?;
         if !is_one_event {

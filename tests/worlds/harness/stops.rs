@@ -165,20 +165,10 @@ impl World {
         // If the two lookups have raced, which ldmsd does not show, only a disconnection saves the set.
         let may_have_raced =
             self.network.daemon(self.host(aggregator)).is_some_and(|daemon| daemon.has_contested_set(name));
-        // On the development branch, maestro renews the connections to a daemon that several groups collect from, or
-        // that a hung partner is still connected to.
-        let groups = self.topology.groups.values();
-        let collecting = groups.filter(|group| group.producers.values().any(|other| other.daemon == *source));
-        let has_hung_partner = group.aggregators.iter().map(|other| self.host(other)).any(|host| {
-            let has_copies = self.network.daemon(host).is_some_and(|daemon| daemon.copy_count(name) > 0);
-            has_copies && (self.network.is_hung(host) || self.network.is_silent(host))
-        });
-        let needs_renewal = self.is_development_branch() && (collecting.count() > 1 || has_hung_partner);
         has_changed
             || may_be_dead
             || stands_in
             || may_have_raced
-            || needs_renewal
             || self.has_other_attributes(aggregator, name, group)
             || self.may_look_up_twice(aggregator, source)
             || self.has_unexplained_rival(aggregator, name)

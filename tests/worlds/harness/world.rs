@@ -55,6 +55,9 @@ pub(crate) const REFUSAL: i32 = 22;
 /// The limit of events at one instant. Reaching it means that the controller is in an endless loop.
 const MAX_EVENTS_PER_INSTANT: usize = 10_000;
 
+/// Rewrites the text of a successful response, given its verb, or `dir` for the directory.
+pub(crate) type Rewording = Arc<dyn Fn(&str, &mut String) + Send + Sync>;
+
 pub(crate) struct World {
     /// The generator of latencies and jitter. Its draws depend on the traffic, so no fault may come from it.
     latencies: StdRng,
@@ -111,6 +114,10 @@ pub(crate) struct World {
     pub(crate) exemptions: Exemptions,
     /// The additional delay of each slow daemon's reply to a batch, in microseconds.
     pub(crate) slow: BTreeMap<Name, u64>,
+    /// How long the `config` of each of these plugins takes, in microseconds.
+    pub(crate) slow_configs: BTreeMap<&'static str, u64>,
+    /// The daemons whose build of LDMS words its responses differently.
+    pub(crate) rewordings: BTreeMap<Name, Rewording>,
     pub(super) costs: Costs,
     /// The service that is missing on maestro's own host, so that no new connection succeeds.
     pub(crate) missing_service: Option<HostService>,
@@ -268,6 +275,8 @@ impl World {
             interruption: None,
             exemptions: Exemptions::default(),
             slow: BTreeMap::new(),
+            slow_configs: BTreeMap::new(),
+            rewordings: BTreeMap::new(),
             costs: Costs::new(),
             missing_service: None,
             report_delay_us: 0,
@@ -436,7 +445,7 @@ impl World {
             self.network.run_for(next_us - self.now_us());
             self.history.collected(self.network.samples.drain(..));
             self.history.stored(&self.network.rows);
-            self.judge_crashes(None);
+            self.judge_crashes();
             self.count_moment();
             self.digest_reports();
             if by_queue.is_some_and(|at_us| at_us <= next_us) {
@@ -450,7 +459,7 @@ impl World {
             }
         }
         self.network.run_for(end_us - self.now_us());
-        self.judge_crashes(None);
+        self.judge_crashes();
     }
 
     fn count_moment(&mut self) {

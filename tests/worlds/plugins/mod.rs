@@ -4,6 +4,7 @@
 mod hung;
 mod refusals;
 mod reloading;
+mod repeated_configs;
 mod stopped;
 mod withheld;
 

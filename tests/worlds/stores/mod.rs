@@ -16,11 +16,11 @@ use maestro::ldmsd::Verb;
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
-use crate::harness::clusters::{read, with_store};
+use crate::harness::clusters::{TREE, edited, read, with_store};
 use crate::harness::problems::problems;
 use crate::harness::scenarios::{name, running_world};
 use crate::harness::variants::{Variant, use_variants};
-use crate::harness::world::{SECOND_US, World};
+use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// Counts the commands of one kind that `top` has received.
 fn sent_to_top(world: &World, verb: Verb, since_us: u64) -> usize {
@@ -35,10 +35,10 @@ pub(crate) fn rows_in(world: &mut World, seconds: u64, policy: &str) -> usize {
 }
 
 #[test]
-fn only_a_store_whose_calls_prove_rows_counts_as_verified() {
+fn no_store_counts_as_verified() {
     use_variants(&[Variant::Aliased]);
     let cases = [
-        ("name: store_csv, config: { path: /data }", "", (false, false)),
+        ("name: store_csv, config: { path: /data }", "", (true, false)),
         ("name: store_sos, config: { path: /data }", "", (true, false)),
         ("name: store_flatfile, config: { path: /data }", "", (true, false)),
         ("name: store_kafka", ", decomposition: /rows.json", (true, true)),
@@ -50,6 +50,22 @@ fn only_a_store_whose_calls_prove_rows_counts_as_verified() {
         assert_eq!((top.stores_unseen, top.sends_rows), expected, "{plugin}");
         assert_eq!((world.verdict().0, problems(&world)), (Verdict::Ok, vec![]), "{plugin}");
         world.assert_converges();
+    }
+}
+
+#[test]
+fn policy_is_stopped_between_two_ticks_only_on_the_development_branch() {
+    use_variants(&[Variant::Peers]);
+    for (version, waits) in [(LdmsVersion::Main, true), (LdmsVersion::V45, false)] {
+        let mut world = running_world(version, TREE);
+        // The store fetches at 400 ms.
+        world.run_until(world.now_us().next_multiple_of(SECOND_US) + 400 * MS_US);
+        let tick_us = world.now_us();
+        world.configure(read(&edited(TREE, &[("container: all", "container: other")])));
+        world.run_for(10 * SECOND_US);
+        let stop = world.history.commands_since(tick_us).find(|sent| sent.command.verb == Verb::StrgpStop).unwrap();
+        assert_eq!((100 * MS_US..900 * MS_US).contains(&((stop.at_us - tick_us) % SECOND_US)), waits, "{version:?}");
+        world.skip_convergence_check();
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::config::model::{Cluster, Plugin, PluginConfig, Relations};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
-use crate::ldmsd::{ConfigHazard, LdmsVersion, PluginProperty, PluginRole};
+use crate::ldmsd::{ConfigHazard, FurtherOptions, LdmsVersion, PluginProperty, PluginRole};
 use crate::util::HasVariable;
 use crate::util::{Name, hostlist};
 
@@ -115,7 +115,7 @@ fn config_hazard(plugin: &Plugin, version: LdmsVersion) -> Option<ConfigHazard> 
     if lines.is_empty() {
         lines.push(identity.to_owned());
     }
-    ConfigHazard::of_plugin(&plugin.plugin, &lines, version)
+    ConfigHazard::of_plugin(&plugin.plugin, &lines, version, FurtherOptions::of_files(version))
 }
 
 /// Warns about daemons on which two entries sample the same schema, usually because a hostlist is too wide.

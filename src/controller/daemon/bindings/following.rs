@@ -79,7 +79,7 @@ impl<'a> Round<'a> {
         let selection = &configured.policy.metrics;
         let store = self.config.plugins.get(&configured.instance);
         let mut configs = store.into_iter().flat_map(|store| &store.configs);
-        let rolls_over = configs.any(|options| csv_options::rolls_over(options, self.observed.ldms));
+        let rolls_over = configs.any(|options| csv_options::rolls_over(options, self.observed.build.line));
         let is_csv = PluginLibrary::named(&configured.library).has(PluginProperty::ChecksCsvOptions);
         let may_pack = selection.is_empty() && is_csv && !self.config.sets_expand_array(configured);
         // The only shape that is live may be that of another partition, so the size must come from an offered set.

@@ -1,12 +1,12 @@
 //! The changes of one daemon on their way through the gate.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use super::wait::{Reason, Span, Wait};
 use crate::controller::facts::finding::Finding;
 use crate::desired::{Change, Subject};
-use crate::report::catalog::daemon_settings::{SetDeletionAwaitsStore, SetDeletionDeferred};
-use crate::util::{MonoTime, Name};
+use crate::report::catalog::daemon_settings::{SetDeletionAwaitsStore, VariableAwaited};
+use crate::util::{MonoTime, Name, NameSet};
 
 /// The needed changes in order, each with the first reason for which it waits.
 #[derive(Debug, Default)]
@@ -95,13 +95,37 @@ impl Release {
     /// Returns the finding for a wait that only the operator can end.
     pub(in crate::controller) fn finding(&self) -> Option<Finding> {
         self.waiting.iter().find_map(|(_, wait)| match &wait.reason {
-            Reason::RemoteCollectors => Some(Finding::new(|all| SetDeletionDeferred { daemons: all.places })),
             Reason::UnreachableStore(store) => {
                 let finding = Finding::new(|all| SetDeletionAwaitsStore { daemons: all.places, stores: all.objects });
                 Some(finding.with_objects([store.clone()].into_iter().collect()))
             }
             _ => None,
         })
+    }
+
+    /// Returns a finding for each refused variable for which changes wait.
+    pub(in crate::controller) fn variable_findings(&self, idle_policies: &BTreeMap<Name, MonoTime>) -> Vec<Finding> {
+        let mut waiting: BTreeMap<&String, Vec<&Subject>> = BTreeMap::new();
+        for (subject, wait) in &self.waiting {
+            if let Reason::Change(Subject::Environment(variable)) = &wait.reason {
+                waiting.entry(variable).or_default().push(subject);
+            }
+        }
+        let finding = |(variable, subjects): (&String, Vec<&Subject>)| {
+            let idle = subjects.iter().filter_map(|subject| match subject {
+                Subject::StoragePolicy(policy) if idle_policies.contains_key(policy) => Some(policy.clone()),
+                _ => None,
+            });
+            let (idle, variable, first): (NameSet, _, _) = (idle.collect(), variable.clone(), subjects[0].to_string());
+            Finding::new(move |all| VariableAwaited {
+                daemons: all.places,
+                variable: variable.clone(),
+                subject: first.clone(),
+                idle_policies: all.objects,
+            })
+            .with_objects(idle)
+        };
+        waiting.into_iter().map(finding).collect()
     }
 
     /// Returns the producers whose stop waits for a report about them.

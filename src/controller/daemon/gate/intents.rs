@@ -51,15 +51,19 @@ impl Intents {
     }
 
     /// Returns the filter for the changes in their order. Any later change may need a producer or an updater, and so
-    /// waits with it.
+    /// waits with it. So does a storage policy with its store.
     pub(super) fn filter(&self, now: MonoTime) -> impl FnMut(&Change) -> Option<Wait> {
         let mut earlier = None;
+        let mut plugins: Vec<(Name, Wait)> = Vec::new();
         move |change| {
             let own = self.wait_of(change, now);
-            if own.is_some() && matches!(change.subject, Subject::Producer(_) | Subject::Updater(_)) {
-                earlier.clone_from(&own);
+            match (&change.subject, &own) {
+                (Subject::Producer(_) | Subject::Updater(_), Some(_)) => earlier.clone_from(&own),
+                (Subject::Plugin(plugin), Some(wait)) => plugins.push((plugin.clone(), wait.clone())),
+                _ => {}
             }
-            own.or_else(|| earlier.clone())
+            let of_store = || plugins.iter().find(|(plugin, _)| change.adds_policy_for(plugin)).map(|(_, wait)| wait);
+            own.or_else(|| earlier.as_ref().or_else(of_store).cloned())
         }
     }
 

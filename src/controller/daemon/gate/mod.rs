@@ -11,7 +11,7 @@
 //! | Would leave an object in a state that the next maestro cannot see | A write of the checkpoint | [`intents`] |
 //! | Was refused, or had no effect | Its retry | [`retries`] |
 //! | Removes an updater that is being replaced | The first tick of its successor, or a bridge for its pushes | [`succession`] |
-//! | Deletes metric sets | A gap between ticks, or the end of a store's updates | [`ticks`] |
+//! | Deletes metric sets, or stops a policy of a fragile store | A gap between ticks, or the end of a store's updates | [`ticks`] |
 //! | Stops something during a conflict with another writer | The end of the backoff | [`conflicts`] |
 //! | Deletes a temporary updater | At least a second after its stop | [`stopped_boosts`] |
 //!
@@ -19,9 +19,8 @@
 //!
 //! | Change | Waits for | Filter |
 //! |---|---|---|
-//! | Deletes metric sets that a boost fetches into a fragile store | The end of the boost | `repairs::boost_guard` |
+//! | Unloads a plugin whose sets a boost fetches into a fragile store | The end of the boost | `repairs::boost_guard` |
 //! | Ends a handover whose sets were looked up on both paths | The disconnection of the old path | `group::handover_progress` |
-//! | Deletes metric sets on a daemon that could deadlock | The disconnection of its aggregators | `repairs::deletion_guard` |
 
 mod changes;
 mod conflicts;

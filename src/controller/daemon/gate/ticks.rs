@@ -1,7 +1,8 @@
 //! Keeps the deletion of metric sets (`prdcr_stop`, `term`) away from the updates that fetch them.
 //!
-//! On the development branch, a storing aggregator crashes if a set is deleted while it is fetching that set
-//! ([`crate::ldmsd::operations::deadly`]). A deletion therefore waits for a gap between the ticks of all levels.
+//! A deletion can lose the sample that is being fetched, and on the development branch the re-created set
+//! ([`crate::ldmsd::operations::deadly`]). It therefore waits for a gap between the ticks of all levels. So does
+//! `strgp_stop` on that branch, which crashes while rows are queued.
 //!
 //! A stop on the storing aggregator itself can also lose samples on 4.5. It waits until the regular tick has had the time
 //! to store all sets. No moment is far enough from the ticks of a boost, so boosts end for the stop, and resume
@@ -18,6 +19,7 @@ use super::wait::{Reason, Span, Wait};
 use crate::controller::facts::update_schedule::{TICK_MARGIN, tick_duration, until_deletion_is_safe};
 use crate::controller::facts::view::{CollectionState, ProducerView};
 use crate::desired::{BoostConfig, Change, Subject, boosts_in};
+use crate::ldmsd::Verb;
 use crate::ldmsd::timing::SETTLING_TIME;
 use crate::util::{MonoTime, Name};
 
@@ -57,6 +59,9 @@ impl StopPriority {
         let while_storing = LazyCell::new(move || until_gap(ready_set_count(context), context));
         move |change| {
             let (reason, delay) = match &change.subject {
+                Subject::StoragePolicy(policy) if change.sends(Verb::StrgpStop) && has_queue(policy, context) => {
+                    (Reason::EndOfUpdates, *while_storing)
+                }
                 _ if !change.deletes_sets() => return None,
                 Subject::ProducerStopped(producer) if is_stuck(producer, context) => return None,
                 Subject::ProducerStopped(_) if context.has_overdue_stops => (Reason::TickGap, catch_up(context)),
@@ -95,6 +100,11 @@ fn until_gap(sets: usize, context: GateContext<'_>) -> Duration {
 /// A process that was suspended first serves the fetches that have queued up meanwhile.
 fn catch_up(context: GateContext<'_>) -> Duration {
     context.up_since + TICK_MARGIN - context.now.mono
+}
+
+/// Returns whether a policy may have rows in the queue of a storage thread.
+fn has_queue(policy: &Name, context: GateContext<'_>) -> bool {
+    context.observed.is_fragile_store() && context.observed.policies.get(policy).is_some_and(|found| found.running)
 }
 
 fn is_stuck(producer: &Name, context: GateContext<'_>) -> bool {

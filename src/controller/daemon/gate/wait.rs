@@ -35,10 +35,8 @@ pub(in crate::controller) enum Reason {
     LookupRace,
     /// Another writer keeps reverting maestro's changes.
     WriterConflict,
-    /// A deletion would deadlock a daemon, or lose a set, while aggregators are connected.
+    /// A deletion would lose a set while aggregators are connected.
     Disconnection,
-    /// As above, but another maestro instance manages some of these aggregators.
-    RemoteCollectors,
     /// The change must follow this one, which waits.
     Change(Subject),
 }
@@ -61,7 +59,6 @@ impl fmt::Display for Reason {
             Reason::LookupRace => "a moment at which the downstream aggregators can disconnect",
             Reason::WriterConflict => "the end of the backoff from another writer",
             Reason::Disconnection => "the downstream aggregators to disconnect",
-            Reason::RemoteCollectors => "aggregators of another maestro instance to disconnect",
             Reason::UnreachableStore(store) => return write!(f, "{store} to respond"),
             Reason::Change(subject) => return write!(f, "another change ({subject})"),
         })

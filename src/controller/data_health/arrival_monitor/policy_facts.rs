@@ -9,7 +9,7 @@ use super::comparison::ArrivedSets;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::data_health::{Acceptance, Intake};
 use crate::controller::facts::finding::Finding;
-use crate::controller::facts::view::reports_rows_by_set;
+use crate::controller::facts::view::reports_stores_by_set;
 use crate::controller::state::ClusterState;
 use crate::ldmsd::codec::MetricList;
 use crate::report::catalog::metric_sets::BlindSpot;
@@ -65,7 +65,10 @@ impl PolicyFacts {
         }
         let mut inquiries = Vec::new();
         let is_safe = |intake: &&Intake| {
-            state.daemons.observed(&intake.aggregator).is_some_and(|observed| !observed.ldms.lookup_can_leak_set())
+            state
+                .daemons
+                .observed(&intake.aggregator)
+                .is_some_and(|observed| !observed.build.line.lookup_can_leak_set())
         };
         for intake in intakes.iter().filter(is_safe) {
             for kind in intake.kinds.iter().filter(|kind| !self.metric_names.contains_key(&kind.shape.digest)) {
@@ -95,7 +98,7 @@ fn about_first_set(state: &ClusterState, intake: &Intake, names: &BTreeMap<u64, 
         return Some(Inquiry::PollPolicies);
     }
     // The names may still show that the policy refuses these sets.
-    let is_judged = names.contains_key(&digest) || daemon.observed().ldms.lookup_can_leak_set();
+    let is_judged = names.contains_key(&digest) || daemon.observed().build.line.lookup_can_leak_set();
     let is_new = is_judged
         && daemon.first_digest(&intake.policy).is_none()
         && candidates.all(|kind| kind.shape.digest == digest);
@@ -106,7 +109,8 @@ fn about_first_set(state: &ClusterState, intake: &Intake, names: &BTreeMap<u64, 
 pub(super) fn unverified(state: &ClusterState, intakes: &[Intake], arrived: &ArrivedSets) -> Vec<Finding> {
     let mut policies: BTreeMap<&Name, (BlindSpot, NameSet)> = BTreeMap::new();
     for intake in intakes {
-        if state.daemons.observed(&intake.aggregator).is_some_and(reports_rows_by_set) {
+        let daemon = state.daemons.get(&intake.aggregator);
+        if daemon.is_some_and(|it| reports_stores_by_set(it.observed()) && it.copies().unreadable.is_empty()) {
             continue;
         }
         for kind in &intake.kinds {

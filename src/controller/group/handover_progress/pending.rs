@@ -106,7 +106,7 @@ impl PendingHandover<'_> {
     fn may_trail(&self, successor: &Name, owner: &Name, set: &ObservedProducerSet) -> bool {
         let context = self.context;
         // If set memory is scarce, only a lookup shows whether a set fits.
-        let is_safe = || context.views.is_boost_safe(context.group) && !context.producer_limits.contains_key(owner);
+        let is_safe = || !context.producer_limits.contains_key(owner);
         let is_slow = || {
             context.intervals().follows_unknown_hint(successor, set.into())
                 && set.state == SetState::Unready
@@ -212,7 +212,7 @@ impl PendingHandover<'_> {
             return Step::wait(Hold::Tick, until);
         }
         let ticks = context.schedule.ticks_affecting(&context.site.relations, &self.key.from);
-        let stop_at = if has_missed_gaps(context, &self.key.from, self.handover) {
+        let stop_at = if has_missed_gaps(context, self.handover) {
             earliest
         } else {
             earliest + until_best_handover(now.wall + (earliest - now.mono), &ticks, self.sets_per_tick)
@@ -290,28 +290,25 @@ impl PendingHandover<'_> {
     }
 
     /// Returns when to check again, if the previous owner or an aggregator downstream of it may be behind with a tick.
-    /// At short intervals, a slow aggregator is always behind, so the wait only lets a store of the development
-    /// branch catch up after a silence. A deletion would crash it.
+    /// At short intervals, a slow aggregator is always behind, so there is no wait.
     fn path_busy_until(&self) -> Option<MonoTime> {
         let (context, now) = (self.context, self.context.now.mono);
-        let is_fast = context.schedule.handover_interval(context.name) <= MAX_FAST_INTERVAL;
+        if context.schedule.handover_interval(context.name) <= MAX_FAST_INTERVAL {
+            return None;
+        }
         let collects = |hop: &Hop<'_>| {
             let producer = context.views.observed(hop.aggregator).and_then(|found| found.producers.get(hop.producer));
             producer.is_some_and(|producer| producer.state.is_started()) && !context.replaced.contains(hop.aggregator)
         };
         let hops = downstream::walk(context.site, &self.key.from, Edges::Configured, collects);
         let path = hops.iter().map(|hop| hop.aggregator).chain([&self.key.from]);
-        let is_fragile = |name: &&Name| context.views.observed(name).is_some_and(|found| found.is_fragile_store());
-        let busy_until = path
-            .filter(|name| !is_fast || is_fragile(name))
-            .filter_map(|name| context.views.of(name))
-            .filter_map(|view| {
-                if view.is_silent() && !is_fast {
-                    Some(self.deadline().min(now + TICK_MARGIN))
-                } else {
-                    Some(view.responsiveness.recovered_at? + tick_work(self.sets_per_tick).max(TICK_TIME))
-                }
-            });
+        let busy_until = path.filter_map(|name| context.views.of(name)).filter_map(|view| {
+            if view.is_silent() {
+                Some(self.deadline().min(now + TICK_MARGIN))
+            } else {
+                Some(view.responsiveness.recovered_at? + tick_work(self.sets_per_tick).max(TICK_TIME))
+            }
+        });
         busy_until.max().filter(|until| now < *until)
     }
 

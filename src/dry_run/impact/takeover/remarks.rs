@@ -64,6 +64,10 @@ impl Remarks {
         for (daemon, reason) in rehearsal.unreachable() {
             self.add(RemarkKind::Unreachable, daemon, format!("not compared, and assumed to be down ({reason})."));
         }
+        for daemon in rehearsal.unreadable() {
+            let text = "neither compared nor changed, because maestro cannot read its responses.";
+            self.add(RemarkKind::Unreachable, daemon, text.to_owned());
+        }
         let cluster = &rehearsal.site().cluster;
         for daemon in cluster.daemons.keys().filter(|daemon| !cluster.is_managed(daemon)) {
             self.add(

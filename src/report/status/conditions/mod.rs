@@ -32,6 +32,7 @@ pub(crate) fn conditions(status: &Status) -> Vec<Condition> {
         conditions.extend(aggregators::conditions(group, status));
     }
     conditions.extend(collection::samplers_down(status));
+    conditions.extend(status.versions.iter().filter_map(|version| version.condition()));
     conditions.extend(exempted::conditions(status));
     conditions.extend(status.refusals.iter().map(|refusal| rejection(refusal, status)));
     conditions.extend(status.findings.iter().filter(|finding| !follows_from_denial(finding, status)).cloned());

@@ -297,7 +297,7 @@ mod tests {
         let daemons = names("orion", (30..=3_000).step_by(30));
         status.samplers.down = vec![Down { reason: "refused".into(), daemons, ..Down::default() }];
         let daemons = names("orion", (1..=3_000).filter(|number| number % 30 != 0));
-        status.versions = vec![RunningVersion { version: "4.5.3".into(), daemons }];
+        status.versions = vec![RunningVersion { version: "4.5.3".into(), daemons, caveat: None }];
         let text = overview(&status.join(Vec::new(), &Cluster::default()), None, Verdict::Warning);
         assert!(text.lines().all(|line| line.len() <= 120), "{text}");
         assert!(text.contains("all 100, run `maestro_ctrl nodes --down`") && text.contains("2900 daemons"), "{text}");

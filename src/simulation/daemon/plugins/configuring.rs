@@ -106,10 +106,6 @@ fn refusal_by_ldmsd(name: &str, plugin: &Plugin, version: LdmsVersion) -> Option
         let text = format!("The plugin instance '{name}' is running. Please stop it before re-configuring it.");
         return Some(Reply::error(errno::EBUSY, text));
     }
-    if version != LdmsVersion::V44 && plugin.configured && !plugin.facts.works(Trial::LoadTwice) {
-        let text = format!("The {} '{name}' does not support multiple configurations.", plugin.facts.kind);
-        return Some(Reply::error(errno::EINVAL, text));
-    }
     None
 }
 

@@ -110,7 +110,7 @@ pub fn status(data: &[u8]) {
     let _ = (parse::<Vec<ObservedListener>>(&text), parse::<Vec<ObservedUpdater>>(&text));
     let _ = (parse::<Vec<UpdaterMatches>>(&text), parse::<Vec<ObservedPolicy>>(&text));
     let _ = (parse::<Vec<ObservedPlugin>>(&text), parse::<Vec<PluginSets>>(&text));
-    let _ = (DaemonVersion::parse(&text), UpdateHint::parse(&text));
+    let _ = (parse::<DaemonVersion>(&text), UpdateHint::parse(&text));
     let _ = SetInfo::from_directory(&[data.to_vec(), data.to_vec()]);
 }
 

@@ -8,7 +8,6 @@ use crate::harness::bystanders::is_bystander;
 use crate::harness::clusters::Layout;
 use crate::harness::faults::{Fault, FaultKind};
 use crate::harness::judgement::{Judgement, Rule};
-use crate::harness::ldmsd_defects::LdmsdDefect;
 use crate::harness::random_worlds::VERSIONS;
 use crate::harness::seeds::{Dice, run_random_worlds};
 use crate::harness::shape::{SHAPE, Shape, names};
@@ -121,9 +120,7 @@ pub(crate) fn judge_two_faults(timeline: &Timeline) -> Judgement {
     let Layout::Shape(shape) = timeline.cluster else { panic!("the cluster must be a `Shape`") };
     let episodes: Vec<Episode> = timeline.faults.iter().map(Episode::of).collect();
     let mut world = timeline.play(|_| {});
-    // Such a crash is a third fault.
-    let has_crashed = world.history.ldmsd_defects.contains_key(&LdmsdDefect::CrashOnWaking);
-    if let Some(first) = episodes.first().filter(|_| !has_crashed) {
+    if let Some(first) = episodes.first() {
         let during_us = first.begin_us - shape.interval_us..world.now_us() - 5 * SECOND_US;
         // The outages of samplers are not counted, and the count misses sets that move away during a failure.
         let is_counted = |episode: &Episode| episode.level() != "node" && episode.kind != FaultKind::Drained.into();

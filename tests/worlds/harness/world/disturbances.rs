@@ -8,7 +8,6 @@ use maestro::util::Name;
 
 use super::super::cuts::Direction;
 use super::super::history::FaultCategory;
-use super::super::ldmsd_defects::{CRASH_ON_WAKING, LdmsdDefect};
 use super::World;
 use crate::harness::bystanders::is_broken;
 
@@ -107,12 +106,10 @@ impl World {
         }
         self.disturb(daemon, "goes on");
         self.network.resume(&self.hosts[daemon]);
-        self.judge_crashes(None);
-        for (index, exchange) in self.held.remove(daemon).unwrap_or_default().into_iter().enumerate() {
+        self.judge_crashes();
+        for exchange in self.held.remove(daemon).unwrap_or_default() {
             self.arrive(exchange);
-            let is_waking_crash = |(_, reason): &(String, &str)| *reason == CRASH_ON_WAKING;
-            let is_unavoidable = index == 0 && self.network.ended.iter().all(is_waking_crash);
-            self.judge_crashes(is_unavoidable.then_some(LdmsdDefect::CrashOnWaking));
+            self.judge_crashes();
         }
         self.record_if_recovered(daemon);
     }

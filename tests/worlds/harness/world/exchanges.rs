@@ -1,7 +1,7 @@
 //! Delivers commands and replies between agents and daemons, with latency and TCP retransmission.
 
 use maestro::agent::Batch;
-use maestro::ldmsd::{Command, Verb};
+use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::simulation::daemon::{Reply, directory_text};
 use maestro::util::Name;
 
@@ -78,7 +78,8 @@ impl World {
             .map(|position| (position as usize % (commands.len() + 1), Interruption::Cut))
             .or_else(|| self.interruption_in(&commands));
         let received = interruption.map_or(commands.len(), |(received, _)| received);
-        let replies = commands[..received].iter().map(|command| self.execute(&daemon, command)).collect();
+        let mut replies: Vec<Reply> =
+            commands[..received].iter().map(|command| self.execute(&daemon, command)).collect();
         if let Some((_, interruption)) = interruption {
             if interruption == Interruption::Kill {
                 return self.kill_maestro();
@@ -96,7 +97,9 @@ impl World {
             } else {
                 found.directory(self.now_us())
             };
-            directory_text(&entries)
+            let mut text = directory_text(&entries);
+            self.reword(&daemon, "dir", &mut text);
+            text
         });
         let own_work_us = self.network.idle_at_us(&host).saturating_sub(idle_at_us);
         let latency_us = self.latency_us() + own_work_us + self.slow.get(&daemon).copied().unwrap_or(0);
@@ -105,8 +108,21 @@ impl World {
             *longest_us = (*longest_us).max(*delay_us);
         }
         let (process, sent_us) = (exchange.process, self.now_us());
+        let mut arrival_us = sent_us + latency_us;
+        if let Some((index, duration_us)) = self.slow_config_in(&commands) {
+            let replies = replies.drain(..index).collect();
+            let prompt = Answer { daemon: daemon.clone(), connection, process, replies, directory: None, sent_us };
+            self.at(arrival_us, SimEvent::Answer(prompt));
+            arrival_us += duration_us;
+        }
         let answer = Answer { daemon, connection, process, replies, directory, sent_us };
-        self.at(sent_us + latency_us, SimEvent::Answer(answer));
+        self.at(arrival_us, SimEvent::Answer(answer));
+    }
+
+    /// Returns the position and the duration of the first slow `config`.
+    fn slow_config_in(&self, commands: &[Command]) -> Option<(usize, u64)> {
+        let mut configs = commands.iter().enumerate().filter(|(_, command)| command.verb == Verb::Config);
+        configs.find_map(|(index, command)| Some((index, *self.slow_configs.get(command.get(Attribute::Name)?)?)))
     }
 
     /// Delivers replies to the agent, or schedules a retransmission if the daemon is unreachable.
@@ -123,15 +139,24 @@ impl World {
 
     fn execute(&mut self, daemon: &Name, command: &Command) -> Reply {
         let host = &self.hosts[daemon];
-        let reply = match self.refusing.get(daemon) == Some(&command.verb) {
+        let mut reply = match self.refusing.get(daemon) == Some(&command.verb) {
             true => Reply::error(REFUSAL, "told to refuse"),
             false => self.network.request(host, command).unwrap_or_else(|| Reply::error(-1, "it is down")),
         };
+        if let Some(text) = reply.text.as_mut().filter(|_| reply.code == 0) {
+            self.reword(daemon, command.verb.word(), text);
+        }
         if !command.verb.is_query() {
             self.history.sent(self.network.now_us, self.instance, daemon, command, reply.code != 0);
             self.record_executed(daemon, command, &reply);
         }
         reply
+    }
+
+    fn reword(&self, daemon: &Name, query: &str, text: &mut String) {
+        if let Some(rewording) = self.rewordings.get(daemon) {
+            rewording(query, text);
+        }
     }
 
     pub(super) fn record_executed(&mut self, daemon: &Name, command: &Command, reply: &Reply) {
