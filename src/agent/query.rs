@@ -147,8 +147,11 @@ impl StatusQuery {
         let scope = &self.scope;
         let is_busy = responses.iter().any(Response::is_daemon_busy);
         let mut responses = Responses(responses.iter());
+        // A user who may not read the counter may change nothing either. The refusals of the changes then name the cause.
+        let counter = responses.take();
+        let is_denied = counter.is_some_and(|response| response.code == libc::EPERM);
         let mut observed = Observed {
-            cfg_cntr: responses.take().map(parse_counter).transpose()?.filter(|_| !is_busy),
+            cfg_cntr: counter.filter(|_| !is_denied).map(parse_counter).transpose()?.filter(|_| !is_busy),
             is_busy: (is_busy || self.is_full()).then_some(is_busy),
             ..Observed::default()
         };
@@ -177,7 +180,8 @@ impl StatusQuery {
         }
         if scope.updaters {
             let updaters = responses.json(Verb::UpdtrStatus)?;
-            let both = updaters.zip(responses.json(Verb::UpdtrMatchList)?);
+            let matches = responses.json(Verb::UpdtrMatchList);
+            let both = updaters.zip(if is_denied { matches.unwrap_or(Some(Vec::new())) } else { matches? });
             observed.updaters = both.map(|(updaters, matches)| Observation::updaters_from(updaters, matches));
         }
         if scope.policies {

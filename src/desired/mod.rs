@@ -137,7 +137,7 @@ pub fn changes(
     plugins.prune(true, &mut changes);
     updaters::changes(config, observed, last_applied, &to_delete, &mut changes);
     producers::start_standbys(config, observed, &to_delete, &mut changes);
-    variable_order::apply(&mut changes, last_applied);
+    variable_order::apply(&mut changes, &plugins, last_applied);
     // Attributes that the daemon has already do not wait, because a failover may need them.
     for change in &mut changes {
         if change.remember.as_ref().is_some_and(|entry| last_applied.has_new_attributes(entry)) {

@@ -3,17 +3,20 @@
 
 use super::change::Change;
 use super::last_applied::LastApplied;
+use super::plugins::DaemonPlugins;
 use super::subject::Subject;
 
 /// Makes each change follow the `env` commands of its variables, unless the daemon has accepted their values before.
-pub(super) fn apply(changes: &mut [Change], last_applied: &LastApplied) {
+///
+/// A daemon that has started from its generated file may refuse `env` too. It has the variables of its current plugins.
+pub(super) fn apply(changes: &mut [Change], plugins: &DaemonPlugins<'_>, last_applied: &LastApplied) {
     for index in 0..changes.len() {
         let (earlier, later) = changes.split_at_mut(index + 1);
         let Change { subject: subject @ Subject::Environment(variable), remember: Some(entry), .. } = &earlier[index]
         else {
             continue;
         };
-        if last_applied.remembers(entry) {
+        if last_applied.remembers(entry) || (!last_applied.has_key_of(entry) && plugins.has_read(variable)) {
             continue;
         }
         let mut waiting_plugins = Vec::new();

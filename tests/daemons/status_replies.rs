@@ -154,4 +154,5 @@ fn directory_with_sizes_and_hints() {
     }
     assert!(directory("dir-aggregator").iter().all(|set| set.origin == SetOrigin::Remote));
     assert_eq!(directory("dir-empty"), []);
+    assert_eq!(directory("dir-unprivileged-invalid-json").len(), 1);
 }

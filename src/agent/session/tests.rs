@@ -33,6 +33,8 @@ struct Fixture {
     /// The number of producers that the daemon claims to be connected to.
     connections: u64,
     is_busy: bool,
+    /// The queries that the daemon refuses with EPERM.
+    denied: &'static [Verb],
     /// The state of the only metric set that the daemon lists, if any.
     set_state: Option<&'static str>,
     memory_queries: usize,
@@ -57,6 +59,7 @@ impl Fixture {
             cfg_cntr: 0,
             connections: 0,
             is_busy: false,
+            denied: &[],
             set_state: None,
             memory_queries: 0,
         }
@@ -101,6 +104,8 @@ impl Fixture {
         };
         let response = if self.is_busy && (command.verb == Verb::CfgCntr || !command.verb.is_query()) {
             Response { msg_no: 0, code: 16, attributes: vec![WireAttribute::text("Daemon busy.")] }
+        } else if self.denied.contains(&command.verb) {
+            Response { msg_no: 0, code: 1, attributes: vec![WireAttribute::text("Operation not permitted.")] }
         } else {
             Response { msg_no: 0, code: 0, attributes: vec![WireAttribute::json(text)] }
         };
@@ -304,6 +309,15 @@ fn full_status_may_take_longer_than_a_probe() {
     }
     assert!(is_awaited_for_14_s(&mut fixture));
     assert!(matches!(fixture.respond_once(), Some(Report::Observed { .. })));
+}
+
+#[test]
+fn daemon_of_another_user_is_up_but_one_that_hides_only_its_matches_is_unreadable() {
+    for (denied, is_up) in [(&[Verb::CfgCntr, Verb::UpdtrMatchList][..], true), (&[Verb::UpdtrMatchList], false)] {
+        let mut fixture = Fixture { denied, ..Fixture::connected(AGGREGATES) };
+        assert!(matches!(fixture.until_report(), Report::FirstResponse));
+        assert_eq!(matches!(fixture.until_report(), Report::Up { .. }), is_up, "{denied:?}");
+    }
 }
 
 #[test]

@@ -18,7 +18,7 @@ use crate::desired::{
 };
 use crate::ldmsd::decomposition::Decompositions;
 use crate::report::catalog::events::daemons::ExternalChangeDetected;
-use crate::util::{NameSet, Now};
+use crate::util::{Name, NameSet, Now};
 
 /// A reconciliation whose changes have passed the daemon's own filters, or wait in one.
 pub(in crate::controller) struct Proposal {
@@ -209,8 +209,11 @@ impl Reconciler {
     /// Returns the changes that lead to `config`, and those that restart interrupted plugins.
     fn needs(&mut self, config: &DaemonConfig, plugin_stats: &PluginStats, now: Now) -> Needs {
         let changes = changes(config, &self.observed, &self.last_applied, self.numbering);
-        let lacks_variable = changes.iter().any(|change| matches!(change.subject, Subject::Environment(_)));
-        let may_reload = !lacks_variable && !self.gate.intents.is_overdue(now.mono);
+        let may_reload = |plugin: &Name| {
+            let mut own = changes.iter().filter(|change| change.subject == Subject::Plugin(plugin.clone()));
+            let lacks_variable = own.any(|change| change.after.iter().any(|it| matches!(it, Subject::Environment(_))));
+            !lacks_variable && !self.gate.intents.is_overdue(now.mono)
+        };
         let mut restarts = Vec::new();
         let start_is_safe = self.observed.build.start_is_safe();
         for PluginFault { plugin, fault, .. } in self.faults(plugin_stats) {
@@ -219,7 +222,7 @@ impl Reconciler {
             }
             let Some(restart) = self.sampling.decide_restart(&plugin, fault, start_is_safe, now.mono) else { continue };
             let plugins = DaemonPlugins::new(config, &self.observed, &self.last_applied, self.numbering);
-            restarts.extend(plugins.restart(&plugin, restart == Restart::Reload && may_reload));
+            restarts.extend(plugins.restart(&plugin, restart == Restart::Reload && may_reload(&plugin)));
         }
         Needs { changes, restarts }
     }

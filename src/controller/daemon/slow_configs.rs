@@ -26,6 +26,13 @@ impl SlowConfigs {
         awaited.into_iter().map(finding).collect()
     }
 
+    /// Forgets a plugin whose change has been answered.
+    pub(super) fn forget(&mut self, change: &Change) {
+        if let Subject::Plugin(plugin) = &change.subject {
+            self.0 = self.0.iter().filter(|slow| *slow != plugin).cloned().collect();
+        }
+    }
+
     /// Returns a finding for each slow plugin that the changes set up. It is reported only if that is slow again.
     pub(super) fn findings(&self, changes: &[Change]) -> Vec<Finding> {
         plugins_set_up(changes, |_| true).filter(|plugin| self.0.contains(plugin)).map(finding).collect()

@@ -46,6 +46,9 @@ impl Controller {
             Silence::Late => self.record_silence(daemon, now),
             Silence::Overdue(reason) => {
                 self.record_silence(daemon, now);
+                if let Some(reconciler) = self.state.daemons.get_mut(daemon) {
+                    reconciler.on_overdue(&reason);
+                }
                 let error = AgentError { reason, kind: FailureKind::Other, is_connected: true };
                 failure_detector::on_timeout(&self.state.site, &mut self.state.daemons, daemon, error, now.mono);
             }

@@ -26,7 +26,10 @@ impl DaemonPlugins<'_> {
     /// Returns whether a loaded plugin gets `config`, although its record does not contradict the desired one.
     pub(super) fn needs_config(&self, plugin: &Instance<'_>) -> bool {
         let has_sets = plugin.found.is_some_and(|found| found.has_sets);
-        let seems_unconfigured = || self.shows_its_config(plugin) && !has_sets && !self.has_own_policy(plugin);
+        // A periodic sampler without a metric set has no rows to lose, and its `start` could crash the daemon.
+        let is_periodic = PluginLibrary::named(&plugin.wanted.plugin).expectation() == Expectation::Periodic;
+        let shows_config = || (is_periodic && plugin.wanted.schedule.is_some()) || self.shows_its_config(plugin);
+        let seems_unconfigured = || shows_config() && !has_sets && !self.has_own_policy(plugin);
         if self.last_applied.was_refused(&plugin.entry) {
             !has_sets || plugin.wanted.schedule.is_none()
         } else {

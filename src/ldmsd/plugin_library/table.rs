@@ -151,7 +151,8 @@ pub(super) static LIBRARIES: &[Entry] = &[
     ),
     plugin("gpumetrics", Periodic, &[Reload, Rename]),
     plugin("grptest", Periodic, &[]),
-    plugin("hello_ldms_msg", Consumer, &[Reload, Rename, UnloadNeedsUse, ReadsMessages]),
+    // A second `config` only repeats its log lines.
+    plugin("hello_ldms_msg", Consumer, &[ToleratesSecondConfig, Reload, Rename, UnloadNeedsUse, ReadsMessages]),
     plugin("hello_sampler", Consumer, &[Reload, Rename, ReadsStreams]),
     plugin("hfclock", Periodic, &[ToleratesSecondConfig, Reload, Rename]).on(V4_5, &[CrashesOnConfig]),
     plugin("hweventpapi", EventDriven, &[Reload, Rename, KeepsEndedSets, HasSetsPerJob]),

@@ -1,5 +1,6 @@
 //! Parses ldmsd's nonstandard JSON. ldmsd builds it with plain string formatting, so nothing within a string is escaped
-//! ([`crate::ldmsd::protocol::status_replies`]).
+//! ([`crate::ldmsd::protocol::status_replies`]) and a list may begin with a comma
+//! ([`crate::ldmsd::protocol::directory`]).
 
 use std::borrow::Cow;
 
@@ -44,7 +45,7 @@ impl Response {
 ///
 /// Backslashes are first treated as literal, since ldmsd does not escape regular expressions (`\b` is not a backspace).
 /// If that fails, the text is parsed as standard JSON. If that fails too, the text is repaired: control characters and
-/// quotes that cannot end their string are escaped.
+/// quotes that cannot end their string are escaped, and a comma after an opening bracket is dropped.
 ///
 /// # Errors
 /// Fails if the text is not JSON in any of these interpretations, or does not match `T`.
@@ -60,10 +61,11 @@ pub fn parse<T: DeserializeOwned>(text: &str) -> Result<T, StatusError> {
         .map_err(|_| StatusError { excerpt: excerpt(&literal, &error), source: error })
 }
 
-/// Returns the text with the contents of its strings escaped.
+/// Returns the text with the contents of its strings escaped, and without commas after an opening bracket.
 fn repaired(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 64);
     let mut in_string = false;
+    let mut list_begins = false;
     for (index, character) in text.char_indices() {
         let rest = &text[index + character.len_utf8()..];
         if in_string {
@@ -78,8 +80,15 @@ fn repaired(text: &str) -> String {
             }
             continue;
         }
-        out.push(character);
+        if character.is_whitespace() {
+            out.push(character);
+            continue;
+        }
+        if !(character == ',' && list_begins) {
+            out.push(character);
+        }
         in_string = character == '"';
+        list_begins = character == '[';
     }
     out
 }
@@ -135,6 +144,12 @@ mod tests {
     #[test]
     fn properly_escaped_text_is_read_too() {
         assert_eq!(value(r#"{"a":"say \"so\""}"#), json!({"a": "say \"so\""}));
+    }
+
+    #[test]
+    fn comma_after_an_opening_bracket_is_dropped() {
+        assert_eq!(value(r#"{ "directory" : [,{"name":"a[,b"}, {}]}"#), json!({"directory": [{"name": "a[,b"}, {}]}));
+        assert_eq!(value("[ ,\n 1]"), json!([1]));
     }
 
     #[test]

@@ -157,7 +157,7 @@ conditions! {
         };
         condition
             .advice(format!(
-                "{effect}Everything that uses `${{{variable}}}` waits. Allow `env` on the ldmsd, or start it from a \
+                "{effect}Everything that uses `${{{variable}}}` waits. Allow `env` on the ldmsd, or restart it from a newly \
                  generated file, or remove the variable from `environment` and set it where the ldmsd starts."
             ))
             .resolution(format!("nothing waits for variable `{variable}`"))

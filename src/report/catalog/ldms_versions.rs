@@ -7,7 +7,8 @@ use crate::report::{Condition, Impact};
 use crate::util::NameSet;
 use crate::util::words::plural;
 
-const CHECK_BUILD: &str = "Upgrade maestro, or return to a supported version of LDMS.";
+const CHECK_BUILD: &str = "If the query is not permitted, run maestro as root or as the daemon's user. Otherwise upgrade \
+                           maestro, or return to a supported version of LDMS.";
 
 conditions! {
     /// maestro cannot read the objects of daemons, and leaves them unchanged.

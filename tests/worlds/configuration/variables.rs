@@ -110,3 +110,27 @@ fn store_waits_for_a_refused_variable_only_if_it_uses_it() {
         world.skip_convergence_check();
     }
 }
+
+#[test]
+fn daemon_that_refuses_env_has_the_variables_of_its_running_plugins() {
+    use_variants(&[Variant::Peers]);
+    let yaml =
+        edited(TREE, &[("hosts: \"h-[1-6]\", ", "hosts: \"h-[1-6]\", environment: { LDMS_COMPONENT_ID: 42 }, ")]);
+    let mut world = World::new(1, LdmsVersion::V45, read(&yaml));
+    let node = name("node-1");
+    for line in [
+        "env LDMS_COMPONENT_ID=42",
+        "load name=meminfo plugin=meminfo",
+        "config name=meminfo producer=node-1 instance=node-1/meminfo schema=meminfo component_id=42",
+        "start name=meminfo interval=1000000 offset=0",
+    ] {
+        world.meddle(&node, &Command::from_words(line.split(' ')).unwrap());
+    }
+    for node in ["node-1", "node-2"] {
+        world.refuse(&name(node), Verb::Env);
+    }
+    world.start_maestro();
+    world.run_for(60 * SECOND_US);
+    assert_eq!([&node, &name("node-2")].map(|node| world.plugins_on(node).len()), [2, 0]);
+    world.skip_convergence_check();
+}

@@ -151,8 +151,11 @@ fn accepted_options(world: &World, daemon: &Name, plugin: &str) -> Vec<String> {
     if plugin.starts_with("store") && !options.iter().any(|each| each.contains("container=")) {
         // A store that accepts a further `config` replaces its options.
         options.drain(..options.len().saturating_sub(1));
-    } else if plugin.starts_with("store") || since_load.iter().any(|command| command.verb == Verb::Start) {
-        // Only a plugin that subscribes in `config` would do its work twice.
+    } else if plugin.starts_with("store")
+        || plugin.starts_with("blob_")
+        || since_load.iter().any(|command| command.verb == Verb::Start)
+    {
+        // Only a plugin that subscribes in each `config` would do its work twice. A blob writer reopens its files instead.
         options.sort();
         options.dedup();
     }

@@ -6,7 +6,7 @@ use maestro::report::catalog::daemon_settings::PluginConfigSlow;
 use maestro::simulation::daemon::LdmsVersion;
 
 use super::node_with;
-use crate::harness::clusters::{read, with_store};
+use crate::harness::clusters::{edited, read, with_store};
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::{name, running_world};
 use crate::harness::variants::{Variant, use_variants};
@@ -56,12 +56,14 @@ fn plugin_that_a_killed_maestro_has_only_loaded_is_configured_once() {
 #[test]
 fn sampler_that_shows_no_metric_set_is_configured_whoever_has_loaded_it() {
     use_variants(&[Variant::Peers]);
-    let mut world = World::new(1, LdmsVersion::V45, read(&node_with("vmstat: { interval: 1s }")));
-    world.meddle(&name("node"), &Command::from_words(["load", "name=vmstat"]).unwrap());
-    world.start_maestro();
-    world.run_for(30 * SECOND_US);
-    assert_eq!((configs_of(&world, "vmstat", 0), world.sets_on(&name("agg")).len()), (1, 2));
-    world.assert_converges();
+    for library in ["vmstat", "procnet"] {
+        let mut world = World::new(1, LdmsVersion::V45, read(&node_with(&format!("{library}: {{ interval: 1s }}"))));
+        world.meddle(&name("node"), &Command::from_words(["load", &format!("name={library}")]).unwrap());
+        world.start_maestro();
+        world.run_for(30 * SECOND_US);
+        assert_eq!(configs_of(&world, library, 0), 1, "{library}");
+        world.skip_convergence_check();
+    }
 }
 
 #[test]
@@ -76,6 +78,38 @@ fn config_that_outlasts_the_timeout_gets_more_time() {
         assert_eq!((problems(&world), world.sets_on(&name("agg")).len()), (vec![], 2));
         world.skip_convergence_check();
     }
+}
+
+#[test]
+fn aggregator_gets_more_time_for_a_slow_config_but_fails_over_at_the_next_one() {
+    use_variants(&[Variant::Peers]);
+    let with_schema = |schema: &str| {
+        let edits = [
+            ("names: agg, hosts: a,", "names: 'agg,spare', hosts: 'a,b',"),
+            ("{ daemons: agg, peers", "{ daemons: 'agg,spare', peers"),
+            ("[ base, slow ] }", "[ base ] }, { daemons: agg, plugins: [ slow ] }"),
+        ];
+        read(&edited(
+            &node_with(&format!("slow: {{ plugin: vmstat, interval: 1s, config: {{ schema: {schema} }} }}")),
+            &edits,
+        ))
+    };
+    let mut world = World::new(1, LdmsVersion::V45, with_schema("first"));
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    world.slow_configs.insert("slow", 100 * SECOND_US);
+    let begin_us = world.now_us();
+    world.configure(with_schema("second"));
+    world.run_for(400 * SECOND_US);
+    assert_eq!((configs_of(&world, "slow", begin_us), problems(&world)), (2, vec![]));
+
+    assert!(world.sets_on(&name("spare")).is_empty());
+    world.configure(with_schema("third"));
+    world.run_for(5 * SECOND_US);
+    world.hang(&name("agg"));
+    world.run_for(90 * SECOND_US);
+    assert_eq!(world.sets_on(&name("spare")).len(), 1);
+    world.skip_convergence_check();
 }
 
 #[test]

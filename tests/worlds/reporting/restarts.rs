@@ -30,7 +30,7 @@ fn with_ids(ids: &str) -> String {
 #[test]
 fn version_is_as_precise_as_the_daemon_reveals() {
     use_variants(&[Variant::Peers]);
-    for (version, shown) in [(LdmsVersion::V44, "4.4"), (LdmsVersion::V45, "4.5.3-simulated")] {
+    for (version, shown) in [(LdmsVersion::V44, "4.4"), (LdmsVersion::V45, "4.5.4-simulated")] {
         let mut world = converged_on(version, 1, read(TREE));
         world.kill(&name("node-2"));
         world.run_for(SECOND_US);
