@@ -38,9 +38,10 @@ ignored() {
     RUST_BACKTRACE=0 cargo test --locked --quiet --no-fail-fast "$@" --ignored
 }
 
+# That measurement needs test_sampler, which few sites build.
+skipped=(--skip real_many_sets)
 # Only LDMS 4.4 lists -F. A build from a source archive does not know its version.
-skipped=()
-if [[ "$("$MAESTRO_TEST_LDMSD" -h 2>&1)" == *" -F "* ]]; then skipped=(--skip since_4_5); fi
+if [[ "$("$MAESTRO_TEST_LDMSD" -h 2>&1)" == *" -F "* ]]; then skipped+=(--skip since_4_5); fi
 
 check "fields of responses" ignored --test daemons -- installed_ldms_has_the_recorded_fields
 check "replies to commands" ignored --test daemons -- installed_ldms_behaves_as_recorded

@@ -90,10 +90,14 @@ fn secret(dir: &Path, name: &str, word: &str) -> PathBuf {
 async fn release_line_is_detected_on_connect() {
     let (mut daemon, mut client) = open_daemon().await;
     let version = answer(&mut client, "version").await;
-    let version = version.text();
-    eprintln!("tested against ldmsd {version}, numbering {:?}, process {:?}", client.numbering(), client.peer_pid());
-    // LDMS 4.4 reports the version of its plugin interface, and no PID.
-    let is_old = version.contains("3.2.2");
+    eprintln!(
+        "tested against ldmsd {}, numbering {:?}, process {:?}",
+        version.text(),
+        client.numbering(),
+        client.peer_pid()
+    );
+    // LDMS 4.4 reports its version as plain text, and no PID.
+    let is_old = version.json::<serde_json::Value>().is_err();
     assert_eq!(client.numbering() == Numbering::V44, is_old);
     assert_eq!(client.peer_pid().is_none(), is_old);
     assert!(daemon.is_running());

@@ -149,7 +149,7 @@ fn daemon_group_that_is_stored_as_a_list_is_read() {
     let expand = |(key, value): (String, String)| match key.ends_with("/dmn_grp") {
         true => {
             let daemons = hostlist::expand(&value).unwrap().into_iter().enumerate();
-            daemons.map(|(index, daemon)| (format!("{key}/{index:06}"), daemon.to_string())).collect()
+            daemons.map(|(index, daemon)| (format!("{key}/{index:06}"), daemon)).collect()
         }
         false => vec![(key, value)],
     };

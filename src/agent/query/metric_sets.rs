@@ -82,7 +82,7 @@ fn add_response(all: &mut Collected, verb: Verb, response: &Response, numbering:
         Verb::PrdcrSetStatus => (all.sets, all.queried_sets) = (reading::json(verb, response)?, None),
         Verb::SetStats => all.memory = Some(reading::json(verb, response)?),
         Verb::StoreTimeStats => {
-            all.stored = Some(reading::with(verb, response, |it| PolicyStats::read(it, numbering))?)
+            all.stored = Some(reading::with(verb, response, |it| PolicyStats::read(it, numbering))?);
         }
         Verb::UpdateTimeStats => {
             all.fetches = Some(reading::with(verb, response, |it| FetchStats::read(it, numbering))?);

@@ -11,16 +11,13 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use maestro::ldmsd::auth::{Auth, AuthMethod};
-use maestro::ldmsd::{Client, Command, ConnectOptions, Numbering, Verb};
+use maestro::ldmsd::{Client, Command, ConnectOptions, LdmsVersion, Numbering, Verb};
 use maestro::simulation::testbed::{FreePort, LoopbackNetwork, RealDaemon, eventually, real_ldmsd};
 use serde_json::Value;
 
 use super::{CASES, CLUSTER, Case, lines, lines_for};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
-
-/// The error code (`ENOSYS`) for a command that ldmsd does not implement.
-const NOT_IMPLEMENTED: i32 = 38;
 
 /// The outcome of a case's command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -139,13 +136,10 @@ impl Launcher {
     }
 
     async fn branch(&self) -> Branch {
-        let mut daemon = RealDaemon::start(&self.program, &["-a", "none"]);
-        let mut client = connected(&mut daemon).await.expect("the daemon is ready");
-        let probe = Command::from_words(["strgp_pi_stats", "name=nobody"]).unwrap();
-        match client.numbering() {
-            Numbering::V44 => Branch::V44,
-            _ if client.request(probe).await.unwrap().code == NOT_IMPLEMENTED => Branch::V45,
-            _ => Branch::Main,
+        match RealDaemon::version(&self.program).await {
+            LdmsVersion::V44 => Branch::V44,
+            LdmsVersion::V45 => Branch::V45,
+            LdmsVersion::Main => Branch::Main,
         }
     }
 

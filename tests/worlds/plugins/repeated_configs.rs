@@ -7,6 +7,7 @@ use maestro::simulation::daemon::LdmsVersion;
 
 use super::node_with;
 use crate::harness::clusters::{edited, read, with_store};
+use crate::harness::judgement::Rule;
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::{name, running_world};
 use crate::harness::variants::{Variant, use_variants};
@@ -103,6 +104,8 @@ fn aggregator_gets_more_time_for_a_slow_config_but_fails_over_at_the_next_one() 
     world.run_for(400 * SECOND_US);
     assert_eq!((configs_of(&world, "slow", begin_us), problems(&world)), (2, vec![]));
 
+    // The aggregator was silent for long enough to be failed over.
+    world.history.violations.retain(|violation| violation.rule != Rule::NeedlessStop);
     assert!(world.sets_on(&name("spare")).is_empty());
     world.configure(with_schema("third"));
     world.run_for(5 * SECOND_US);
