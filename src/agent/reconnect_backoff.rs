@@ -9,7 +9,7 @@ const INITIAL_DELAY: Duration = Duration::from_millis(100);
 const MAX_AGGREGATOR_DELAY: Duration = Duration::from_secs(1);
 const MAX_SAMPLER_DELAY: Duration = Duration::from_secs(5);
 /// The delay doubles until it reaches this value and then grows slowly, so that a sampler that was down for a few
-/// minutes is still noticed within a second or two. An [`ExponentialBackoff`](crate::util::ExponentialBackoff)
+/// minutes is still noticed within a second or two. An [`ExponentialBackoff`]
 /// would reach the maximum too soon.
 const SLOW_GROWTH_THRESHOLD: Duration = Duration::from_secs(1);
 const SLOW_GROWTH_FACTOR: f64 = 1.02;

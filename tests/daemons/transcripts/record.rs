@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use maestro::ldmsd::{Client, ClientError, Command, Verb};
+use maestro::ldmsd::{Client, ClientError, Command, LdmsVersion, Verb};
 use maestro::simulation::testbed::{FreePort, RealDaemon, real_ldmsd, recordings};
 use serde_json::Value;
 use tokio::time::sleep;
@@ -11,7 +11,7 @@ use tokio::time::sleep;
 use super::comparison::differences;
 use super::facts::{self, STATE_QUERIES};
 use super::placeholders::{DECOMPOSITION, Placeholders};
-use super::sequences::{self, PEER_SETUP, SETTLING_TIME, Sequence, parse_line};
+use super::sequences::{self, PEER_SETUP, SETTLING_TIME, Sequence, is_withheld, parse_line};
 use super::transcript::{self, FOLDER, Step, Transcript};
 
 /// A daemon that does not respond within this time counts as down.
@@ -53,8 +53,9 @@ async fn installed_ldms_behaves_as_recorded() {
 }
 
 async fn record_all(sequences: impl Iterator<Item = Sequence>) -> Vec<Transcript> {
-    let plays =
-        stream::iter(sequences.enumerate()).map(|(index, sequence)| async move { (index, record(sequence).await) });
+    let version = RealDaemon::version(&real_ldmsd()).await;
+    let plays = stream::iter(sequences.enumerate())
+        .map(|(index, sequence)| async move { (index, record(version, sequence).await) });
     let mut transcripts: Vec<_> = plays.buffer_unordered(CONCURRENT_SEQUENCES).collect().await;
     transcripts.sort_by_key(|(index, _)| *index);
     transcripts.into_iter().map(|(_, transcript)| transcript).collect()
@@ -66,7 +67,7 @@ async fn start() -> (RealDaemon, Client) {
     (daemon, client)
 }
 
-async fn record(Sequence { name, lines }: Sequence) -> Transcript {
+async fn record(version: LdmsVersion, Sequence { name, lines }: Sequence) -> Transcript {
     let ((daemon, mut client), (peer_daemon, mut peer)) = (start().await, start().await);
     let (unused, spare) = (FreePort::reserve(), FreePort::reserve());
     let directory = tempfile::tempdir().unwrap();
@@ -84,7 +85,8 @@ async fn record(Sequence { name, lines }: Sequence) -> Transcript {
     for line in lines {
         let outcome = async {
             let (is_for_peer, command) = parse_line(&line);
-            let reply = send(&placeholders, if is_for_peer { &mut peer } else { &mut client }, command).await?;
+            let reply =
+                send(version, &placeholders, if is_for_peer { &mut peer } else { &mut client }, command).await?;
             sleep(SETTLING_TIME).await;
             Ok::<_, ClientError>((reply, steady_state(&placeholders, &mut client).await?))
         };
@@ -97,9 +99,17 @@ async fn record(Sequence { name, lines }: Sequence) -> Transcript {
     Transcript { sequence: name, steps }
 }
 
-async fn send(placeholders: &Placeholders, client: &mut Client, line: &str) -> Result<Value, ClientError> {
+async fn send(
+    version: LdmsVersion,
+    placeholders: &Placeholders,
+    client: &mut Client,
+    line: &str,
+) -> Result<Value, ClientError> {
     let command = placeholders.command(line);
     let verb = command.verb;
+    if is_withheld(version, verb) {
+        return Ok(Value::Null);
+    }
     match client.request_all(vec![Command::new(Verb::CfgCntr), command, Command::new(Verb::CfgCntr)], TIMEOUT).await {
         Err(ClientError::Encode(_)) => Ok(Value::Null),
         responses => responses.map(|all| facts::reply(placeholders, verb, &all[1], [&all[0], &all[2]])),

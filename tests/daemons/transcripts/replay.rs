@@ -12,7 +12,7 @@ use super::comparison::differences;
 use super::facts::{self, STATE_QUERIES};
 use super::known_differences::KNOWN_DIFFERENCES;
 use super::placeholders::Placeholders;
-use super::sequences::{self, PEER_SETUP, SETTLING_TIME, parse_line};
+use super::sequences::{self, PEER_SETUP, SETTLING_TIME, is_withheld, parse_line};
 use super::transcript::{self, FOLDER, Step, Transcript};
 
 const SELF: &str = "self";
@@ -119,6 +119,9 @@ impl Simulation {
         let numbering = self.version.numbering();
         let command =
             Request::from_command(&self.placeholders.command(line), numbering, 0).ok()?.to_command(numbering)?;
+        if is_withheld(self.version, command.verb) {
+            return None;
+        }
         let before = self.request(daemon, &Command::new(Verb::CfgCntr))?;
         let response = self.request(daemon, &command)?;
         let after = self.request(daemon, &Command::new(Verb::CfgCntr))?;

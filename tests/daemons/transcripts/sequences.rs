@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use maestro::ldmsd::{LdmsVersion, Verb};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -30,6 +31,11 @@ pub(super) struct Sequence {
 /// Returns whether a line is for the peer, and its command.
 pub(super) fn parse_line(line: &str) -> (bool, &str) {
     line.strip_prefix("peer> ").map_or((false, line), |command| (true, command))
+}
+
+/// Returns whether a step is left out. A release can use the number of a verb of the development branch for another.
+pub(super) fn is_withheld(version: LdmsVersion, verb: Verb) -> bool {
+    verb.needs_development_branch() && version != LdmsVersion::Main
 }
 
 pub(super) fn scripted() -> Vec<Sequence> {
