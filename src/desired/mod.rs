@@ -18,11 +18,12 @@
 //! | [`derived_policies`] | Which policy stores one of several lists of metrics? |
 //! | [`comparison`] | Does a reported value equal the desired one? |
 //! | [`write_only`], [`applied_key`], [`change`], [`last_applied`] | What is a change, and what is recorded of the commands that a daemon does not report? |
-//! | [`services`], [`variable_order`], [`plugin_variables`] | When are the environment, the options and the listeners sent? What waits for a variable? Which plugin has read an outdated one? |
+//! | [`services`], [`plugin_variables`] | When are the environment, the options and the listeners sent? Which plugin has read an outdated one? |
 //! | [`advertising`], [`producer_listeners`] | To which aggregators does a daemon advertise itself, and which listeners accept it? |
 //! | [`indexed_cluster`], [`omitted_auth`] | What is derived once for each configuration? Which authentication applies if the file gives none? |
 //! | [`updaters`], [`producers`], [`policies`] | Which commands add, replace and remove these objects, in which order? |
 //! | [`destinations`], [`store_plugins`], [`plugins`] | When may a plugin be loaded, configured or unloaded? |
+//! | [`variable_order`] | What waits for a variable? |
 //! | [`set_names`], [`renamed`] | What is a metric set called, and would a reload rename it? |
 //! | [`second_cluster`], [`advertiser_hosts`], [`unmanaged`], [`doubled_data`] | Which objects belong to someone else, and which of them double maestro's data? |
 //! | [`withholding`] | Which objects are left out, because they would crash the daemon? |
