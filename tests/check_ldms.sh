@@ -47,7 +47,8 @@ check "fields of responses" ignored --test daemons -- installed_ldms_has_the_rec
 check "replies to commands" ignored --test daemons -- installed_ldms_behaves_as_recorded
 check plugins cargo run --locked --quiet --example plugin_facts -- --compare "$MAESTRO_TEST_LDMSD"
 check "protocol, YAML keys and plugin changes" ignored --test daemons --test files --test programs -- real "${skipped[@]}"
-check "drain, crash and hang" tests/real.sh table/1000ms/{Drained,Dead,Hanging}
+# A cluster that never works would use up the long time that a timeline allows for recovery.
+if ((${#failed[@]} == 0)); then check "drain, crash and hang" tests/real.sh table/1000ms/{Drained,Dead,Hanging}; fi
 
 if ((${#failed[@]})); then
     echo "maestro may be wrong for this build. Report the differences above, with the output of \`ldmsd -V\`."
