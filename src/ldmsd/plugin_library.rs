@@ -60,7 +60,7 @@ pub(crate) enum PluginProperty {
     // Configuration.
     /// Every `config` crashes ldmsd.
     CrashesOnConfig,
-    /// The same `config` a second time changes nothing: the plugin itself refuses it, or only replaces its settings.
+    /// Repeating `config` is harmless. The plugin rejects the second command, or only replaces its settings.
     ToleratesSecondConfig,
     /// A `config` that lacks `option` crashes ldmsd, if it has all words of `given`.
     CrashesWithout {

@@ -1,4 +1,4 @@
-//! What maestro sends to a daemon, and says about it, depends on the version that the daemon reports.
+//! The version that a daemon reports determines the commands that maestro sends, and the conditions that it raises.
 
 use std::sync::{Arc, Mutex};
 
