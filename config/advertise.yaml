@@ -50,7 +50,7 @@ stores:
     daemons: *aggregators
     container: nodes
     schema: meminfo
-    flush: 10s
+    flush: 1us                        # Write each row at once. With many nodes, use half the interval.
     # Give each aggregator its own path. A CSV file is corrupted if two aggregators write to it.
     plugin: &csv { name: store_csv, config: { path: "/tmp/${STORE}" } }
-  - { name: vmstat, daemons: *aggregators, container: nodes, schema: vmstat, flush: 10s, plugin: *csv }
+  - { name: vmstat, daemons: *aggregators, container: nodes, schema: vmstat, flush: 1us, plugin: *csv }

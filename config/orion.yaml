@@ -98,7 +98,7 @@ plugins:
   csv:
     name: store_csv
     config:
-      - { path: /tmp/orion/csv }
+      - { path: /tmp/orion/csv }     # Several storing aggregators each need their own, as in advertise.yaml.
 
 # ------------------------------------------------------------------------------------------------------------- stores
 # Named storage policies. Each sends the metric sets of one schema to a store plugin.
@@ -108,10 +108,10 @@ stores:
     plugin: csv                      # A name from the `plugins` section
     container: orion
     schema: meminfo
-    flush: 10s
+    flush: 1us                       # Write each row at once. With many nodes, use half the interval.
   loadavg:
     daemons: *second-level
     plugin: csv
     container: orion
     schema: loadavg
-    flush: 10s
+    flush: 1us

@@ -51,6 +51,7 @@ put 644 config/sysusers.conf usr/lib/sysusers.d/maestro.conf
 put 644 config/alerts.yaml usr/share/maestro/alerts.yaml
 put 644 config/grafana.json usr/share/maestro/grafana.json
 put 644 config/ldmsd.service usr/share/maestro/ldmsd.service
+put 644 config/ldms-aggregator.conf usr/share/maestro/ldms-aggregator.conf
 put 755 config/mail.sh usr/share/maestro/mail.sh
 put 755 config/chat.sh usr/share/maestro/chat.sh
 put 755 config/slurm-drains.sh usr/share/maestro/slurm-drains.sh

@@ -36,4 +36,4 @@ stores:
     plugin: csv
     container: small
     schema: meminfo
-    flush: 1s
+    flush: 1us  # write each row at once. With many nodes, use half the interval

@@ -11,6 +11,8 @@ use crate::util::Name;
 
 /// As many as in the names that an `as_is` decomposition gives its schemas.
 const DIGEST_DIGITS: usize = 7;
+/// Precedes the name of a derived policy in that of the temporary one which opens its container.
+pub(crate) const OPENER_PREFIX: &str = "maestro-open-";
 const PACKED: &str = "-arrays";
 
 /// What is appended to the names of a configured policy and of its container.
@@ -29,6 +31,10 @@ impl Suffix {
 
     pub(crate) fn is_for(self, digest: u64) -> bool {
         self == Suffix::new(digest, self.is_packed)
+    }
+
+    pub(crate) fn append_to(self, configured: &str) -> Name {
+        format!("{configured}{self}").into()
     }
 
     /// Splits a name that has the form of a derived one. The caller must check that the file has no policy of that name.

@@ -81,7 +81,7 @@ pub use config::{
     AdvertiserWanted, Advertising, Assignment, Binding, BoostConfig, DaemonConfig, ListenWanted, PluginWanted,
     PolicyWanted, ProducerDefinition, ProducerWanted, Roles, Run, Schedule, SetNaming, UpdaterWanted,
 };
-pub(crate) use derived_names::{Suffix, derived_from};
+pub(crate) use derived_names::{OPENER_PREFIX, Suffix, derived_from};
 pub(crate) use doubled_data::{duplicate_plugins, duplicate_policies};
 pub(crate) use edits::{Edit, edits};
 pub use indexed_cluster::IndexedCluster;

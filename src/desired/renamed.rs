@@ -69,7 +69,13 @@ mod tests {
 
     fn of(config: &str, sets: &[&str]) -> Option<(String, String)> {
         let configs = vec![config.to_owned()];
-        let wanted = PluginWanted { plugin: "meminfo".into(), configs, legacy_configs: Vec::new(), schedule: None };
+        let wanted = PluginWanted {
+            plugin: "meminfo".into(),
+            configs,
+            legacy_configs: Vec::new(),
+            default_id: None,
+            schedule: None,
+        };
         current_and_future_name(&wanted, sets)
     }
 

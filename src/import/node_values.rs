@@ -6,12 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use itertools::Itertools;
 
 use super::parsed::{ParsedPlugin, PluginOption};
-use crate::config::model::{Plugin, PluginConfig};
+use crate::config::model::{DEFAULT_COMPONENT_ID, Plugin, PluginConfig, component_id_for};
 use crate::util::spread::series;
 use crate::util::{Interval, Name};
-
-/// The variable that maestro passes to every sampler as its `component_id`.
-const COMPONENT_ID_VARIABLE: &str = "LDMS_COMPONENT_ID";
 
 pub(super) struct Sampler<'s> {
     pub(super) name: &'s Name,
@@ -75,7 +72,8 @@ impl ConfigCommand {
         let added = [
             ("producer", daemon.to_string()),
             ("instance", format!("{daemon}/{}", plugin.instance)),
-            ("component_id", format!("${{{COMPONENT_ID_VARIABLE}}}")),
+            ("component_id", DEFAULT_COMPONENT_ID.to_owned()),
+            ("component_id", component_id_for(daemon)),
         ];
         let is_added = |(option, value): &&PluginOption| {
             added.iter().any(|(name, added)| option == name && value.as_ref() == Some(added))
@@ -182,7 +180,6 @@ fn variable_name(text: &str) -> String {
 impl From<SamplerPlugin> for Plugin {
     fn from(plugin: SamplerPlugin) -> Plugin {
         let SamplerPlugin { instance, library, times: [interval, offset], exclusive_thread, configs } = plugin;
-        let default_id = format!("${{{COMPONENT_ID_VARIABLE}}}");
         let config = configs.into_iter().map(|ConfigCommand { is_verbatim, options }| {
             if is_verbatim {
                 let mut words = options.into_iter().map(|(option, value)| match value {
@@ -193,7 +190,7 @@ impl From<SamplerPlugin> for Plugin {
             }
             let mut attributes: BTreeMap<String, Vec<String>> = BTreeMap::new();
             for (option, value) in options {
-                let is_default_id = option == "component_id" && value.as_ref() == Some(&default_id);
+                let is_default_id = option == "component_id" && value.as_deref() == Some(DEFAULT_COMPONENT_ID);
                 if !is_default_id {
                     attributes.entry(option).or_default().extend(value);
                 }

@@ -79,8 +79,6 @@ pub(crate) enum PluginProperty {
     HangsAfterRefusal,
     /// The options that a plugin with [`Self::HangsAfterRefusal`] knows.
     Knows(&'static [&'static str]),
-    /// `component_id=` without a value is an error.
-    RejectsEmptyComponentId,
     /// `term` crashes ldmsd unless a sampler has accepted its configuration, or a store has opened a container.
     UnloadNeedsUse,
 

@@ -83,6 +83,11 @@ impl DownReason {
         matches!(self, DownReason::Unreachable(_) | DownReason::Silent(_))
     }
 
+    /// Returns whether an attempt to connect has failed although the host's name resolves.
+    pub(crate) fn has_address(&self) -> bool {
+        matches!(self.cause(), DownCause::ConnectFailed { .. } | DownCause::ConnectTimeout { .. })
+    }
+
     pub(crate) fn cause(&self) -> &DownCause {
         let (Self::Unreachable(cause) | Self::Refused(cause) | Self::ConnectionLost(cause) | Self::Silent(cause)) =
             self;

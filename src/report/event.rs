@@ -46,6 +46,8 @@ pub struct ClusterEvent {
     pub gap: Option<Box<Gap>>,
     /// Whether samples may have been lost that `gap` does not count.
     pub is_loss_unknown: bool,
+    /// Whether a CSV store has exited, which loses its buffered rows unless it was stopped cleanly.
+    pub may_lose_buffers: bool,
     /// Lines from a file or another program. They may contain secrets, so they are logged but not put in the event log.
     pub quoted: Vec<String>,
     pub measured: Option<MetricUpdate>,
@@ -170,12 +172,21 @@ impl ClusterEvent {
         if is_possible { self.with_uncounted_loss(text) } else { self }
     }
 
-    fn with_uncounted_loss(mut self, text: &str) -> ClusterEvent {
+    /// Adds, if `is_possible`, the rows that a CSV store had received and not written.
+    pub(crate) fn with_lost_buffers(self, is_possible: bool) -> ClusterEvent {
+        let text = "If the ldmsd crashed, the rows that its CSV store had buffered were lost too.";
+        if is_possible { ClusterEvent { may_lose_buffers: true, ..self.with_sentence(text) } } else { self }
+    }
+
+    fn with_uncounted_loss(self, text: &str) -> ClusterEvent {
+        ClusterEvent { is_loss_unknown: true, ..self.with_sentence(text) }
+    }
+
+    fn with_sentence(mut self, text: &str) -> ClusterEvent {
         if !self.advice.is_empty() {
             self.advice.push(' ');
         }
         self.advice += text;
-        self.is_loss_unknown = true;
         self
     }
 

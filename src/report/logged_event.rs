@@ -45,6 +45,9 @@ pub struct LoggedEvent {
     /// Whether samples may have been lost that `gap` does not count.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_loss_unknown: bool,
+    /// Whether a CSV store has exited, which loses its buffered rows unless it was stopped cleanly.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_lose_buffers: bool,
     /// The time of the newest event that had been deleted for lack of room when this one was recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deleted_until_ms: Option<u64>,
@@ -77,6 +80,7 @@ impl From<&ClusterEvent> for LoggedEvent {
                 .as_ref()
                 .map(|gap| Box::new(Gap { samplers: gap.samplers.clone(), each: BTreeMap::new(), ..**gap })),
             is_loss_unknown: event.is_loss_unknown,
+            may_lose_buffers: event.may_lose_buffers,
             ..LoggedEvent::from_text(event.is_warning, public(&event.line(), !event.quoted.is_empty()))
         }
     }

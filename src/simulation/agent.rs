@@ -159,8 +159,10 @@ impl VirtualAgent {
             match session
                 .on_connection_error(DownCause::Broken { error: "connection reset".to_owned() }, FailureKind::Other)
             {
-                Report::Down { reason: DownReason::Unreachable(reason), .. } => {
-                    Report::down(DownReason::Refused(reason))
+                Report::Down { reason: DownReason::Unreachable(_), .. } => {
+                    Report::down(DownReason::Refused(DownCause::ConnectFailed {
+                        error: "connection refused".to_owned(),
+                    }))
                 }
                 report => report,
             }

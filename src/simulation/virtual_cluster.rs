@@ -412,6 +412,10 @@ impl VirtualCluster {
                     }
                 }
                 Action::Stored(row) => self.rows.push(row),
+                Action::CreatedContainer(container) => {
+                    let conditions = self.conditions.entry(name.to_owned()).or_default();
+                    conditions.sos_containers.get_or_insert_default().insert(container);
+                }
                 Action::Collected { producer, instance, sampled_us } => {
                     let collector = name.to_owned();
                     let collected_us = self.now_us;

@@ -103,9 +103,12 @@ const DIFFERENCES: [(&str, Undo); 11] = [
         let of_all = |line: &Line| line.is("strgp_prdcr_add") && line.get("regex") == ".*";
         files.ours.retain(|line| !of_all(line));
     }),
-    ("Component ID: a sampler's component_id is that of its environment, as maestro configures it", |files| {
+    ("Component ID: a sampler's component_id is that of its environment, or follows from its name", |files| {
         let python = files.python.clone();
         Files::edit(&mut files.ours, |line| {
+            if line.get("component_id").starts_with("${LDMS_COMPONENT_ID}+") {
+                line.attributes.insert("component_id".to_owned(), "${LDMS_COMPONENT_ID}".to_owned());
+            }
             let without_id = |other: &Line| {
                 other.is("config")
                     && other.get("name") == line.get("name")

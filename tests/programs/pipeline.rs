@@ -126,3 +126,16 @@ async fn wait_fails_if_unmanaged_samplers_are_no_longer_reached() {
     let load = site.ctrl(&format!("{LOAD} --max-removed 100"));
     assert!(load.code == Some(1) && load.stderr.contains("[PRODUCERS_NOT_COLLECTED]"), "{load:?}");
 }
+
+#[tokio::test]
+async fn wait_accepts_other_metrics_that_bypass_the_container() {
+    let site = Site::start().await;
+    let _etcd = site.start_etcd().await;
+    site.load();
+    let mut maestro = site.maestro(&WITH_ETCD);
+    maestro.until_healthy().await;
+
+    site.write("cluster.yaml", &[("{ schema: meminfo }", "{ schema: meminfo, metrics: MemFree }")]);
+    site.ctrl_ok(LOAD);
+    maestro.until_condition("CONTAINER_BYPASSED").await;
+}

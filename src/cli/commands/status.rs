@@ -339,6 +339,7 @@ mod tests {
     #[test]
     fn daemon_status_shows_the_path_from_sampler_to_store() {
         let mut detail = DaemonDetail {
+            default_component_id: None,
             daemon: "orion-3".into(),
             host: "node-3".into(),
             state: DaemonState::Up,

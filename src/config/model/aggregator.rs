@@ -68,12 +68,15 @@ record! {
         endpoint: Name as External;
         /// Time that an aggregator waits before it retries a lost connection. The default is half of the shortest
         /// `interval` of the group's updaters, between 500 ms and 2 s. It is 2 s in a group with more than 300 host
-        /// names for each aggregator. The default also replaces a longer value that could delay the updaters. A new value
-        /// applies when the producer is next unconnected.
+        /// names for each aggregator. The default also replaces a longer value that could delay the updaters, once the
+        /// host name has resolved. A new value applies when the producer is next unconnected.
         /// Type: duration. Default: Automatic.
         reconnect: Interval as Plain(Interval::from_us(MAX_DEFAULT_RECONNECT_US)) = "reconnect", "prdcr_add reconnect=";
         /// Whether maestro has replaced the written `reconnect`. Always `false` in the YAML.
         has_shortened_reconnect: bool as External;
+        /// The written `reconnect`, which a running maestro keeps until the host name is known to resolve. Always `None`
+        /// in the YAML.
+        unresolved_reconnect: Option<Interval> as External;
         /// With `active`, the aggregator connects to the daemon. With `advertised`, the daemon advertises itself to the
         /// group's `prdcr_listen`. With `passive`, the aggregator waits for the daemon to connect. With `bridge`
         /// (requires LDMS 4.5), every aggregator of the group connects but collects nothing, so that the daemon can
@@ -118,6 +121,7 @@ impl Producer {
             // Unused: the advertising daemon reconnects, not the aggregator.
             reconnect: Interval::from_us(0),
             has_shortened_reconnect: false,
+            unresolved_reconnect: None,
             kind: ProducerKind::Advertised,
             perm: None,
             rail: None,

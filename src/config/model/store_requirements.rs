@@ -3,7 +3,7 @@
 use super::{Cluster, Plugin, StoragePolicy};
 use crate::ldmsd::observation::ObservedPolicy;
 use crate::ldmsd::{PluginLibrary, PluginProperty};
-use crate::util::Name;
+use crate::util::{Interval, Name};
 
 impl StoragePolicy {
     /// Returns whether maestro gives each list of metrics under the policy's schema a policy of its own.
@@ -62,6 +62,17 @@ impl Cluster {
         let path = self.plugins.get(&policy.plugin)?.data_path().unwrap_or(&policy.plugin);
         let table = [path, policy.container.as_deref()?, policy.schema.as_deref()?].join("/");
         Some(self.daemons.get(daemon)?.expand(&table))
+    }
+
+    /// Returns whether a policy writes to CSV files, and can have rows in their buffers between two ticks.
+    pub(crate) fn buffers_rows(&self, policy: &StoragePolicy) -> bool {
+        let flushes_each_row =
+            policy.decomposition.is_none() && policy.flush.as_ref().and_then(Interval::us) == Some(1);
+        self.plugins.get(&policy.plugin).is_some_and(|plugin| {
+            plugin.library().has(PluginProperty::ChecksCsvOptions)
+                && plugin.option("buffer") != Some("0")
+                && !flushes_each_row
+        })
     }
 
     pub(crate) fn store_library_of(&self, policy: &StoragePolicy) -> PluginLibrary {

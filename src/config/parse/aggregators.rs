@@ -137,7 +137,8 @@ struct Peers {
     /// The position of `type: advertised`, if the entry has that type.
     advertised: Option<Position>,
     template: Producer,
-    has_reconnect: bool,
+    /// The position of `reconnect`, if the entry has that key.
+    reconnect: Option<Position>,
     updaters: Vec<Updater>,
 }
 
@@ -225,14 +226,14 @@ impl AggregatorsReader<'_> {
             _ => fields.required_names("endpoints"),
         };
         let template = Producer::of(&fields);
-        let has_reconnect = fields.get("reconnect").is_some();
+        let reconnect = fields.get("reconnect").map(|_| fields.value_position("reconnect"));
         let is_advertised = fields.text("type").is_some_and(|word| word.eq_ignore_ascii_case(ADVERTISED_TYPE));
         let advertised = is_advertised.then(|| fields.value_position("type"));
         let updaters = updaters::read_all(&fields, &mut self.updaters);
         fields.report_unknown_keys();
         let template = template?;
         if template.kind == ProducerKind::Active {
-            check_reconnect(&template.reconnect, &updaters, fields.value_position("reconnect"), self.report);
+            check_reconnect(&template.reconnect, fields.value_position("reconnect"), self.report);
         }
         let endpoints = endpoints.filter(|names| {
             let texts = [&template.rail, &template.quota, &template.rx_rate].into_iter().flatten();
@@ -240,18 +241,19 @@ impl AggregatorsReader<'_> {
             self.report.try_reserve(names.list.len(), size_of::<Producer>() + copied, names.position)
         });
         let template = Producer { updaters: updaters.iter().map(|updater| updater.name.clone()).collect(), ..template };
-        Some(Peers { endpoints: endpoints?, daemons, advertised, template, has_reconnect, updaters })
+        Some(Peers { endpoints: endpoints?, daemons, advertised, template, reconnect, updaters })
     }
 
     fn add_producers(&mut self, group_name: &Name, group: &mut AggregatorGroup, peers: Peers) {
-        let Peers { endpoints, daemons, template, has_reconnect, .. } = peers;
+        let Peers { endpoints, daemons, template, reconnect, .. } = peers;
         let owners: Option<BTreeSet<Name>> =
             daemons.map(|daemons| self.daemons.resolve(&daemons, self.report).into_iter().collect());
         let mut foreign = Vec::new();
         let mut own = Vec::new();
         let mut disagreeing = Vec::new();
         let names = self.daemons.resolve_endpoints(&endpoints, self.report);
-        if has_reconnect {
+        if let Some((position, first)) = reconnect.zip(names.first()) {
+            self.report.record_position(ClusterPart::Reconnect(group_name.clone(), first.clone()), position);
             self.with_reconnect.entry(group_name.clone()).or_default().extend(names.iter().cloned());
         }
         for name in names {
@@ -310,23 +312,17 @@ fn add_producer(group: &mut AggregatorGroup, producer: Producer) -> bool {
 
 /// A reconnect interval below this gets a warning, because it loads the aggregator for little benefit.
 const SHORT_RECONNECT_US: i64 = 100_000;
-/// A reconnect interval above this gets a warning, because it loses samples, and saves almost nothing.
-const LONG_RECONNECT_US: i64 = 30_000_000;
 
-fn check_reconnect(reconnect: &Interval, updaters: &[Updater], position: Position, report: &Report) {
+fn check_reconnect(reconnect: &Interval, position: Position, report: &Report) {
     let Some(us) = reconnect.us() else { return };
     if report.has_diagnostic_at(position) {
         return;
     }
-    let is_slow = |updater: &Updater| updater.interval.us().is_some_and(|interval_us| interval_us >= us);
     let written = reconnect.as_written();
     if us < SHORT_RECONNECT_US {
         let message =
             format!("with `reconnect: {written}`, the aggregator retries each unreachable producer {}", how_often(us));
         report.warning(position, message, "remove `reconnect` to use the default");
-    } else if us > LONG_RECONNECT_US && !updaters.iter().any(is_slow) {
-        let message = format!("with `reconnect: {written}`, a restarted producer is not collected for up to {written}");
-        report.warning(position, message, "remove `reconnect` to use the default; retries are cheap");
     }
 }
 

@@ -12,6 +12,8 @@ pub(crate) enum ClusterPart {
     Samplers(Name),
     /// The `peers` of a group of aggregators.
     Peers(Name),
+    /// The `reconnect` of a `peers` entry, by its group and its first producer.
+    Reconnect(Name, Name),
     /// The offset of an updater.
     Offset(Name),
     /// The mode of an updater.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::config::model::{Daemon, Producer};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::{Boosts, Reconciler};
 use crate::controller::facts::sampler_report::SamplerReport;
@@ -9,6 +10,7 @@ use crate::controller::facts::view::{DaemonView, SourceView};
 use crate::controller::instances::report_table::ReportTable;
 use crate::desired::{IndexedCluster, record_removed_objects};
 use crate::ldmsd::Observation;
+use crate::report::DownReason;
 use crate::util::{MonoTime, Name};
 
 #[derive(Debug, Default)]
@@ -111,6 +113,26 @@ impl Daemons {
         let Some(reconciler) = self.get(aggregator) else { return Vec::new() };
         let is_up = |name: &&Name| group.producers.get(*name).is_some_and(|producer| self.may_be_up(&producer.daemon));
         reconciler.disconnected_producers().filter(is_up).cloned().collect()
+    }
+
+    /// Returns the producers of an aggregator for which [`Self::is_down_and_resolved`] holds.
+    pub(in crate::controller) fn down_and_resolved(&self, site: &IndexedCluster, aggregator: &Name) -> BTreeSet<Name> {
+        let producers = self.get(aggregator).into_iter().flat_map(Reconciler::connecting_producers);
+        let Some(group) = site.group_of(aggregator) else { return BTreeSet::new() };
+        let is_resolved =
+            |name: &&Name| group.producers.get(*name).is_some_and(|own| self.is_down_and_resolved(site, own));
+        producers.filter(is_resolved).cloned().collect()
+    }
+
+    /// Returns whether maestro's own attempts to connect prove that the host name of a producer resolves, and the
+    /// producer needs that proof.
+    pub(in crate::controller) fn is_down_and_resolved(&self, site: &IndexedCluster, producer: &Producer) -> bool {
+        let has_same_host = |(daemon, endpoint): (&Daemon, _)| {
+            daemon.control_endpoint().is_some_and(|control| daemon.host_of(control) == daemon.host_of(endpoint))
+        };
+        producer.unresolved_reconnect.is_some()
+            && self.of(&producer.daemon).and_then(|view| view.source.down.as_ref()).is_some_and(DownReason::has_address)
+            && site.cluster.endpoint(&producer.daemon, &producer.endpoint).is_some_and(has_same_host)
     }
 
     /// Returns the producers of an aggregator that list no metric sets, and are aggregators that have none either. A new

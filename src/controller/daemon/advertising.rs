@@ -18,12 +18,16 @@ use crate::util::{MonoTime, Name};
 const ACCEPT_TIMEOUT: Duration = CONNECT_TIME.saturating_add(Duration::from_millis(500));
 /// The reports of an aggregator take longer, and are read less often, the more daemons advertise to it.
 const ACCEPT_TIMEOUT_PER_DAEMON: Duration = Duration::from_millis(2);
+/// An overloaded maestro may only be late to learn of a connection. If it never catches up, it still repairs.
+const ACCEPT_TIMEOUT_WHILE_LAGGING: Duration = Duration::from_secs(120);
 
 /// What the aggregators to which a daemon advertises itself report about their connections to it.
 #[derive(Debug, Default)]
 pub(super) struct AdvertiserHealth {
     /// The aggregators that have no connection to the daemon, and since when that is known.
     disconnected_since: BTreeMap<Name, MonoTime>,
+    /// Whether that knowledge may be out of date.
+    pub(super) is_lagging: bool,
     /// The aggregators that have closed the advertiser's connection, because it was dead.
     closed_by: BTreeSet<Name>,
     /// The advertisers that may be waiting for a long `reconnect` interval, each with the time after which a poll
@@ -111,7 +115,8 @@ impl AdvertiserHealth {
     ) -> Vec<Name> {
         let mut restarts = Vec::new();
         let view_of = |advertiser: &Name| view.producers.get(advertiser_in_use(advertiser, observed));
-        let accept_timeout = ACCEPT_TIMEOUT.max(times(ACCEPT_TIMEOUT_PER_DAEMON, site.advertisers.len()));
+        let shortest = if self.is_lagging { ACCEPT_TIMEOUT_WHILE_LAGGING } else { ACCEPT_TIMEOUT };
+        let accept_timeout = shortest.max(times(ACCEPT_TIMEOUT_PER_DAEMON, site.advertisers.len()));
         for (advertiser, since) in self.disconnected(site, daemon) {
             if view_of(advertiser).is_some_and(|advertiser| is_rejected(advertiser, since, accept_timeout)) {
                 restarts.push(advertiser.clone());

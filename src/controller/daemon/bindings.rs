@@ -8,15 +8,20 @@
 //! | [`round`], [`following`] | Go through the configured policies at each reconciliation |
 //! | [`offers`] | Groups the offered sets by their lists |
 //! | [`containers`] | Decides which policy and container each list gets |
+//! | [`namesakes`] | Tells apart the plugins that share a schema name |
+//! | [`first_schemas`], [`opening`] | Keep a list of about 200 metrics from crashing a new SOS container |
 //! | [`steps`] | Binds one policy |
 //! | [`lookups`] | Orders the lookups of a producer whose first set has another list |
 //! | [`awaiting`], [`queries`] | Poll what a binding waits for, and read the lists that no sampler reports |
 
 mod awaiting;
 mod containers;
+mod first_schemas;
 mod following;
 mod lookups;
+mod namesakes;
 mod offers;
+mod opening;
 mod queries;
 mod round;
 mod steps;
@@ -25,6 +30,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use self::containers::Records;
 use self::lookups::Lookups;
+use self::opening::Opening;
 use self::queries::Queries;
 pub(in crate::controller) use self::queries::UnreportedSet;
 pub(super) use self::round::Mode;
@@ -35,7 +41,7 @@ use crate::controller::facts::metric_lists::Shape;
 use crate::controller::instances::report_table::ReportTable;
 use crate::desired::{DaemonConfig, IndexedCluster, PolicyWanted, derived_from};
 use crate::ldmsd::PluginLibrary;
-use crate::ldmsd::status::SetInfo;
+use crate::ldmsd::status::{CollectedSet, SetInfo};
 use crate::util::{MonoTime, Name, Now};
 
 /// What a store may know about the lists of metrics in the cluster.
@@ -57,6 +63,8 @@ pub(in crate::controller) struct Bindings {
     queries: Queries,
     /// Since when the list of each derived policy has had no set.
     unused_since: BTreeMap<Name, MonoTime>,
+    /// By table.
+    openings: BTreeMap<String, Opening>,
     /// The configured policies whose lists maestro follows.
     followed: BTreeMap<Name, Followed>,
 }
@@ -75,6 +83,8 @@ pub(in crate::controller) struct Followed {
     pub(in crate::controller) derived: BTreeMap<Name, DerivedPolicy>,
     /// The configured policy is left out on purpose, because no set has its list.
     is_unneeded: bool,
+    /// No offered set goes to the configured container.
+    pub(in crate::controller) is_bypassed: bool,
     /// Another list would get a policy.
     pub(in crate::controller) can_bind: bool,
 }
@@ -83,6 +93,8 @@ pub(in crate::controller) struct Followed {
 pub(in crate::controller) struct DerivedPolicy {
     pub(in crate::controller) container: String,
     pub(in crate::controller) is_packed: bool,
+    /// The plugin of its sets and that of the configured container, if they differ.
+    pub(in crate::controller) plugins: Option<(Name, Name)>,
     pub(in crate::controller) sets: HashSet<String>,
 }
 
@@ -106,6 +118,10 @@ impl Bindings {
     /// Returns the shape of a set according to the aggregator's directory.
     pub(in crate::controller) fn listed_shape(&self, set: &str) -> Option<Shape> {
         self.queries.listed(set)?
+    }
+
+    pub(super) fn record_samples(&mut self, sets: &[CollectedSet]) {
+        self.openings.values_mut().for_each(|opening| opening.record_samples(sets));
     }
 
     /// Returns whether some producers are polled by name, and none of them is reconnecting.
@@ -147,6 +163,7 @@ impl Reconciler {
             return;
         };
         let stores = &mut self.stores;
+        let bindings = stores.bindings.get_or_insert_default();
         let round = Round {
             site,
             daemon: &self.target.daemon,
@@ -165,7 +182,8 @@ impl Reconciler {
                 columns: &mut stores.columns,
                 row_bytes: &mut stores.row_bytes,
             },
-            bindings: stores.bindings.get_or_insert_default(),
+            openings: std::mem::take(&mut bindings.openings),
+            bindings,
             reconnections: &mut self.reconnections,
             config,
             outcome,

@@ -41,9 +41,12 @@ impl Reconciler {
         let left_out =
             self.view.producers.iter().filter(|(name, view)| view.is_left_out && assignment.advertised.contains(*name));
         config.left_out = left_out.map(|(name, _)| name.clone()).collect();
+        let has_long_timers = config.keep_written_reconnects(&self.observed, &self.slow_reconnects.resolved);
         let taken_over_at = self.up_since + GRACE_PERIOD;
         config.tunes_timers = now.mono >= taken_over_at;
-        outcome.requeue_by((!config.tunes_timers && !config.advertised.is_empty()).then_some(taken_over_at));
+        outcome.requeue_by(
+            (!config.tunes_timers && (has_long_timers || !config.advertised.is_empty())).then_some(taken_over_at),
+        );
         self.is_shared = site.is_shared(self.name(), &self.observed);
         if self.is_shared {
             site.restrict_to_own_producers(self.name(), &mut config, &self.observed);
@@ -53,7 +56,9 @@ impl Reconciler {
         let version = self.observed.ldms_version(self.numbering);
         let withheld =
             config.withhold_hazards(version, self.observed.build.further_options(), &self.observed, &self.last_applied);
-        config.policies.retain(|policy, _| suspected_policies.get(policy).is_none_or(|each| each.is_on_trial));
+        let crashing = suspected_policies.iter().filter(|(_, each)| !each.is_on_trial);
+        config.crashing_policies = crashing.map(|(policy, _)| policy.clone()).collect();
+        config.policies.retain(|policy, _| !config.crashing_policies.contains(policy));
 
         config.stale_producers = self.moved_hosts.poll(&config, &self.observed, now.mono);
         outcome.requeue_by(self.moved_hosts.next_deadline());

@@ -36,6 +36,8 @@ pub(in crate::controller) struct ReconcileContext<'a> {
     pub(in crate::controller) is_paused: bool,
     /// The aggregators to which the daemon has advertised itself, and which have no connection to it.
     pub(in crate::controller) disconnected_aggregators: BTreeSet<Name>,
+    /// Whether that may be out of date.
+    pub(in crate::controller) is_lagging: bool,
     /// The endpoints of the removed aggregators that may still be collecting the daemon.
     pub(in crate::controller) leaving_endpoints: BTreeSet<String>,
     /// The aggregators whose LDMS version cannot accept the daemon's advertisement.
@@ -44,6 +46,9 @@ pub(in crate::controller) struct ReconcileContext<'a> {
     pub(in crate::controller) moved_and_down: BTreeSet<Name>,
     /// The daemon's producers that are waiting for their next attempt to connect, although their daemons are up.
     pub(in crate::controller) disconnected_and_up: Vec<Name>,
+    /// The daemon's producers whose daemons are down, and whose host names maestro has resolved. Only those count that
+    /// need this proof for a shorter `reconnect`.
+    pub(in crate::controller) down_and_resolved: BTreeSet<Name>,
     /// The daemon's producers that are aggregators without metric sets.
     pub(in crate::controller) empty_aggregators: BTreeSet<Name>,
     pub(in crate::controller) boost_sources: BoostSources,

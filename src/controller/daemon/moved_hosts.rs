@@ -77,7 +77,7 @@ impl MovedHosts {
                 return false;
             }
             let state = observed.producers.get(name).map(|producer| producer.state);
-            let reconnect = Duration::from_micros(wanted.producer.reconnect.us().map_or(0, i64::unsigned_abs));
+            let reconnect = Duration::from_micros(wanted.reconnect().us().map_or(0, i64::unsigned_abs));
             let is_tracked = entry.advance(state, self.down.contains(name), reconnect, now);
             if !is_tracked && entry.retries > 0 && state == Some(ProducerState::Connected) {
                 self.resolved_late.push(name.clone());

@@ -101,6 +101,9 @@ impl Reconciler {
     /// Ends the boosts whose metric sets have a sample.
     fn record_collected_samples(&mut self, sets: &[CollectedSet], outcome: &mut ObserveOutcome, now: Now) {
         self.abandoned.record(sets);
+        if let Some(bindings) = &mut self.stores.bindings {
+            bindings.record_samples(sets);
+        }
         for producer in self.boosts.record_samples(sets, now) {
             outcome.has_ended_boosts = true;
             if let Some(view) = self.view.producers.get_mut(&producer) {
@@ -186,6 +189,13 @@ impl Reconciler {
             None if !is_connected => None,
             _ => Some(now),
         };
+        let was_connected_for = before.filter(|_| !is_connected).and_then(|before| {
+            if before.is_connected {
+                before.connection_since.map(|since| now - since)
+            } else {
+                before.was_connected_for
+            }
+        });
         let readiness_since = match before {
             Some(before) if (before.ready == 0) == (ready == 0) => before.readiness_since,
             _ => now,
@@ -208,6 +218,7 @@ impl Reconciler {
             is_started: producer.state.is_started(),
             is_connected,
             connection_since,
+            was_connected_for,
             advertising_since: None,
             advertised_until: None,
             is_advertised: producer.is_advertised(),

@@ -47,8 +47,10 @@ impl Reconciler {
             take(&mut context.disconnected_aggregators),
             now.mono,
         );
+        self.advertisers.is_lagging = context.is_lagging;
         self.advertisers.leaving_endpoints = take(&mut context.leaving_endpoints);
         self.moved_hosts.set_down(take(&mut context.moved_and_down));
+        self.slow_reconnects.resolved = take(&mut context.down_and_resolved);
         let assignment = self.assignment.clone()?;
         // An order in flight either completes or the daemon goes down. Both lead to another reconciliation.
         if !self.is_up() || self.in_flight.is_some() {

@@ -79,6 +79,7 @@ impl Reconciler {
         }
         Reception {
             disconnected_advertisers: source.disconnected_advertisers,
+            is_lagging: source.is_lagging,
             group_endpoints: source.group_endpoints,
             listens_as_v44: source.listens_as_v44,
         } = reception;

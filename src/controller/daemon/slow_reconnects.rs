@@ -3,7 +3,7 @@
 //! An ldmsd retries a lost connection at the producer's `reconnect` interval, which many sites set to 20 s. A producer
 //! that is started connects within a second ([`crate::ldmsd::operations::ticks`]).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::Reconciler;
@@ -30,6 +30,8 @@ pub(super) struct SlowReconnects {
     unpolled: BTreeMap<Name, MonoTime>,
     /// How often each producer has been restarted since it was last connected.
     restarts: BTreeMap<Name, u32>,
+    /// As in [`super::ReconcileContext::down_and_resolved`].
+    pub(super) resolved: BTreeSet<Name>,
 }
 
 impl SlowReconnects {
@@ -73,14 +75,29 @@ impl Reconciler {
         })
     }
 
+    /// Returns the producers that should be connected.
+    pub(in crate::controller) fn connecting_producers(&self) -> impl Iterator<Item = &Name> {
+        self.assignment.iter().flat_map(|own| own.started.iter().chain(&own.standbys))
+    }
+
     fn slow_reconnect(&self, site: &IndexedCluster, producer: &Name) -> Option<Duration> {
-        if_slow(&site.group_of(self.name())?.producers.get(producer)?.reconnect)
+        let configured = site.group_of(self.name())?.producers.get(producer)?;
+        let reported = self.observed.producers.get(producer)?.reconnect_us.map(Duration::from_micros);
+        let lasted = self.view.producers.get(producer)?.was_connected_for;
+        // A shortened timer keeps its long period until it fires on a connected producer, or is restarted.
+        let may_run = |written: &Duration| {
+            reported == Some(*written)
+                || (lasted.is_some_and(|lasted| lasted < *written)
+                    && !self.slow_reconnects.restarts.contains_key(producer))
+        };
+        let written = configured.unresolved_reconnect.as_ref().and_then(if_slow);
+        written.filter(may_run).or_else(|| if_slow(&configured.reconnect))
     }
 
     /// Requests a restart of those `disconnected` producers, whose daemons are up, that would otherwise wait long.
     pub(super) fn restart_disconnected(&mut self, site: &IndexedCluster, disconnected: Vec<Name>, now: MonoTime) {
         let views = &self.view.producers;
-        let SlowReconnects { unpolled, restarts } = &mut self.slow_reconnects;
+        let SlowReconnects { unpolled, restarts, .. } = &mut self.slow_reconnects;
         unpolled.retain(|producer, since| views.get(producer).is_some_and(|view| view.seen_at <= Some(*since)));
         // A producer that is being restarted has no view for a moment.
         let started = self.assignment.as_ref().map(|assignment| &assignment.started);

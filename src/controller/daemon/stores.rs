@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::Reconciler;
 use super::bindings::Bindings;
 use super::known_policies::KnownPolicies;
-use crate::config::model::{PolicyFilter, StoragePolicy};
+use crate::config::model::{Plugin, PolicyFilter, StoragePolicy};
 use crate::controller::facts::copies::Columns;
 use crate::controller::facts::finding::Finding;
 use crate::controller::facts::refusing_policies::RefusedSets;
@@ -139,8 +139,12 @@ impl Reconciler {
         site: &IndexedCluster,
         suspected: &SuspectedPolicies,
     ) -> Vec<Finding> {
-        let finding = |(name, &Suspicion { withholding, is_on_trial }): (&Name, _)| {
-            let configured = site.group_of(self.name())?.stores.get(name)?;
+        let finding = |(name, &Suspicion { withholding, has_new_container, is_on_trial }): (&Name, _)| {
+            let configured = site.group_of(self.name())?.stores.get(&site.configured_policy(self.name(), name))?;
+            let is_derived = configured.name != *name;
+            let derived_from = is_derived.then(|| configured.name.clone());
+            let path = site.cluster.plugins.get(&configured.plugin).and_then(Plugin::data_path);
+            let derived_in = has_new_container.then(|| path.unwrap_or("the path of its store").to_owned());
             let (policy, has_decomposition) = (name.clone(), configured.decomposition.is_some());
             let finding = Finding::new(move |all| StoragePolicyCrashes {
                 is_on_trial: all.objects == all.places,
@@ -148,18 +152,30 @@ impl Reconciler {
                 policy: policy.clone(),
                 withholding,
                 has_decomposition,
+                derived_from: derived_from.clone(),
+                derived_in: derived_in.clone(),
                 unstored_sets: all.unstored_sets,
             });
             let tried_on = is_on_trial.then(|| self.name().clone()).into_iter().collect();
-            Some(finding.with_objects(tried_on).with_unstored_sets(self.count_sets_for(configured)).without_delay())
+            // While the configured policy runs, the nodes whose sets it refuses are reported by name. Otherwise the first
+            // suspect of the family counts them all.
+            let mut earlier = suspected.range::<Name, _>(..name).map(|(other, _)| other);
+            let is_covered = is_derived
+                && (self.observed.policies.get(&configured.name).is_some_and(|found| found.running)
+                    || earlier.any(|other| site.configured_policy(self.name(), other) == configured.name));
+            let unstored_sets = if is_covered { 0 } else { self.count_sets_for(configured) };
+            Some(finding.with_objects(tried_on).with_unstored_sets(unstored_sets).without_delay())
         };
         suspected.iter().filter_map(finding).collect()
     }
 
-    /// Counts the metric sets that the daemon is offered, and that a policy would store.
+    /// Counts the metric sets that the daemon is offered, and that a policy would store. Those of its running derived
+    /// policies do not count.
     fn count_sets_for(&self, policy: &StoragePolicy) -> usize {
         let filter = PolicyFilter::new(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers);
-        self.observed.offered_sets().filter(|(producer, set)| filter.matches(&set.schema, producer)).count()
+        let followed = self.bindings().and_then(|bindings| bindings.followed().get(&policy.name));
+        let matching = self.observed.offered_sets().filter(|(producer, set)| filter.matches(&set.schema, producer));
+        matching.filter(|(_, set)| followed.is_none_or(|own| own.policy_for(&set.instance).is_none())).count()
     }
 
     /// Remembers an interrupted order (a batch of changes) that stops a storage policy. Stopping can block ldmsd for

@@ -348,6 +348,8 @@ impl ArrivalMonitor {
             let (stalled, unverified) = self.stalled_sets.find(state, group, &here.arrived, now.mono);
             here.missing.extend(stalled);
             here.findings.extend(unverified);
+            here.findings
+                .extend(state.group(group).into_iter().flat_map(|own| derived_containers::bypassed(state, own)));
             findings.insert(group.clone(), here.findings);
             intakes.extend(here.intakes);
             arrived.insert(group, here.arrived);

@@ -30,6 +30,11 @@ impl Shape {
             && names.get(&self.digest).is_none_or(|names| names == metrics)
     }
 
+    /// Returns whether such a set crashes SOS if its schema is the first of a container.
+    pub(in crate::controller) fn crashes_new_container(self) -> bool {
+        self.count.is_some_and(|count| (192..=205).contains(&count))
+    }
+
     pub(in crate::controller) fn of_entry(set: &SetInfo) -> Option<Shape> {
         let row_bytes = (set.heap_size_bytes == 0).then_some(set.data_size_bytes);
         Some(Shape { digest: set.metrics?, count: set.metric_count, row_bytes })
@@ -67,9 +72,15 @@ impl MetricLists {
         self.schemas.contains_key(schema) && self.shapes(schema).all(|known| known != shape)
     }
 
-    /// Returns the plugin instances that create the sets of a schema.
-    pub(in crate::controller) fn plugins(&self, schema: &str) -> impl Iterator<Item = &Name> {
-        self.kinds(schema).filter_map(|kind| kind.plugin.as_ref())
+    /// Returns the plugin instances that create the sets of a schema, each with the digest of its list.
+    pub(in crate::controller) fn plugins(&self, schema: &str) -> impl Iterator<Item = (&Name, u64)> {
+        self.kinds(schema).filter_map(|kind| Some((kind.plugin.as_ref()?, kind.shape.digest)))
+    }
+
+    /// Counts the sets of a schema that have a list.
+    pub(in crate::controller) fn count(&self, schema: &str, digest: u64) -> usize {
+        let counts = self.schemas.get(schema).into_iter().flat_map(|lists| &lists.counts);
+        counts.filter(|(kind, _)| kind.shape.digest == digest).map(|(_, count)| count).sum()
     }
 
     fn kinds<'a>(&'a self, schema: &str) -> impl Iterator<Item = &'a Kind> + use<'a> {

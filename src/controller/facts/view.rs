@@ -123,6 +123,9 @@ pub struct SourceView {
     /// The daemons that have advertised themselves to this aggregator, and to which it has no connection now.
     #[serde(rename = "unheard", default, skip_serializing_if = "BTreeSet::is_empty")]
     pub disconnected_advertisers: NameSet,
+    /// That list may be out of date, because the maestro instance is overloaded.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_lagging: bool,
     /// The endpoints, as `host:port`, of the aggregators in this listening aggregator's group. They include the removed
     /// aggregators that are still handing over.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -137,14 +140,15 @@ pub struct SourceView {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(in crate::controller) struct Reception {
     pub(in crate::controller) disconnected_advertisers: NameSet,
+    pub(in crate::controller) is_lagging: bool,
     pub(in crate::controller) group_endpoints: BTreeSet<String>,
     pub(in crate::controller) listens_as_v44: Option<bool>,
 }
 
 impl Reception {
     pub(in crate::controller) fn in_view(source: &SourceView) -> Reception {
-        let SourceView { disconnected_advertisers, group_endpoints, listens_as_v44, .. } = source.clone();
-        Reception { disconnected_advertisers, group_endpoints, listens_as_v44 }
+        let SourceView { disconnected_advertisers, is_lagging, group_endpoints, listens_as_v44, .. } = source.clone();
+        Reception { disconnected_advertisers, is_lagging, group_endpoints, listens_as_v44 }
     }
 }
 
@@ -207,6 +211,8 @@ pub(in crate::controller) struct ProducerView {
     pub(in crate::controller) is_connected: bool,
     /// When `is_connected` last changed; `None` if the producer has never been connected.
     pub(in crate::controller) connection_since: Option<MonoTime>,
+    /// How long the connection had lasted, if the producer has lost one.
+    pub(in crate::controller) was_connected_for: Option<Duration>,
     /// Since when [`Self::is_advertising`] has held.
     pub(in crate::controller) advertising_since: Option<MonoTime>,
     /// When [`Self::is_advertising`] has ceased to hold; `None` while it holds, or if it never has.

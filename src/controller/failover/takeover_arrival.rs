@@ -157,6 +157,9 @@ impl Arrival {
         let lacking: NameSet = self.tracers.iter().flat_map(|tracer| self.lacking(state, tracer)).collect();
         let elapsed = self.missing_at.into_values().max().unwrap_or(self.collected_at) - self.takeover.failed_at;
         let (group, aggregator) = (self.group, self.takeover.aggregator);
+        let mut policies = state.group(&group).into_iter().flat_map(|group| group.stores.values());
+        let may_lose_buffers =
+            !self.takeover.has_resumed && policies.any(|policy| state.site.cluster.buffers_rows(policy));
         let event: ClusterEvent = if lacking.is_empty() {
             let has_subscriptions = state.group(&group).is_some_and(|group| !group.subscriptions.is_empty());
             FailoverComplete { group, aggregator, producers: self.takeover.ready_at.len(), elapsed, has_subscriptions }
@@ -167,7 +170,7 @@ impl Arrival {
         if self.takeover.may_have_worked && before.is_some_and(|before| !before.is_observed()) {
             return event.with_possible_loss_in_silence(gap.is_some());
         }
-        event.with_loss(gap, before.is_none())
+        event.with_loss(gap, before.is_none()).with_lost_buffers(may_lose_buffers)
     }
 
     fn tracers_missing_on(&self, state: &ClusterState, aggregator: &Name) -> impl Iterator<Item = &Tracer> {

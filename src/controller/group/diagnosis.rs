@@ -385,13 +385,16 @@ impl<'a> Diagnosis<'a> {
         }
         let daemon = context.site.cluster.daemons.get(daemon)?;
         let hosts = self.advertised_hosts.get_or_init(|| AdvertisedHosts::of(context.group.advertised()));
-        Some(match hosts.find_conflict(daemon) {
-            Some((other, host)) => CollectionObstacle::HostNameConflict {
+        Some(match (hosts.find_conflict(daemon), hosts.find_cut(daemon)) {
+            (Some((other, host)), _) => CollectionObstacle::HostNameConflict {
                 group: context.name.clone(),
                 other: other.clone(),
                 host: host.to_owned(),
             },
-            None => explain_missing_advertisement(context),
+            (None, Some(other)) => {
+                CollectionObstacle::HostNameCut { other: other.daemon.clone(), name: other.name.clone() }
+            }
+            (None, None) => explain_missing_advertisement(context),
         })
     }
 

@@ -108,7 +108,9 @@ pub(super) fn change_owners(
             failovers.add(&from, &to, &producer);
         } else if let Some(Obstacle::Avoided { until }) = obstacle {
             state.holds.record(&from, Wait::until(Hold::Avoided, until), context, outcome);
-        } else if let Some(wait) = wait_to_begin(state, context, &producer, &from, pinned_until, is_scout(&producer)) {
+        } else if let Some(wait) =
+            wait_to_begin(state, context, &producer, (&from, &to), pinned_until, is_scout(&producer))
+        {
             state.holds.record(&from, wait, context, outcome);
             if pinned_until.is_none() && !context.drains.is_paused(&from) {
                 queued.add(&from, &to, &producer);
@@ -160,7 +162,7 @@ fn wait_to_begin(
     state: &GroupState,
     context: PlanContext<'_>,
     producer: &Name,
-    from: &Name,
+    (from, to): (&Name, &Name),
     pinned_until: Option<MonoTime>,
     is_scout: bool,
 ) -> Option<Wait> {
@@ -188,7 +190,8 @@ fn wait_to_begin(
             return Some(Wait::until(Hold::Disconnection, until));
         }
         // Downstream, both owners' copies would be looked up at the same tick ([`crate::ldmsd::operations::moving`]).
-        if context.first_fetch_start(from, producer).is_some() {
+        // A boost on the new path would store a sample twice, and hold up the stop for as long as sets keep arriving.
+        if context.first_fetch_start(from, producer).is_some() || context.would_fetch_early(from, producer, to) {
             return Some(Wait::open_ended(Hold::FirstFetch));
         }
         let timing = context.exact_timing();

@@ -11,7 +11,7 @@ use crate::controller::cluster::downstream::{Edges, Hop, collectors};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::facts::drains::Drains;
 use crate::controller::facts::settings::Settings;
-use crate::controller::facts::update_schedule::{ExactTiming, Intervals, UpdateSchedule};
+use crate::controller::facts::update_schedule::{ExactTiming, Intervals, MAX_FAST_INTERVAL, UpdateSchedule};
 use crate::controller::facts::view::{CollectionState, DaemonView, ProducerView};
 use crate::desired::{Assignment, IndexedCluster};
 use crate::report::{ClusterEvent, Moving};
@@ -115,6 +115,20 @@ impl<'a> PlanContext<'a> {
         let own = self.views.boosts(aggregator).and_then(|boosts| boosts.start_for(producer));
         let hops = downstream::walk(self.site, aggregator, Edges::Configured, |_| true).into_iter();
         hops.filter_map(|hop| self.views.boosts(hop.aggregator)?.start_for_sets(hop.producer, &sets)).chain(own).min()
+    }
+
+    /// Returns whether a boost downstream of `to` would fetch the sets that a producer has on `from` before their missed
+    /// tick, and so store a sample twice. At short intervals, no move is that exact.
+    pub(in crate::controller) fn would_fetch_early(self, from: &Name, producer: &Name, to: &Name) -> bool {
+        let observed = self.views.observed(from).and_then(|observed| observed.producers.get(producer));
+        let sets: Vec<&str> = observed.into_iter().flat_map(|found| &found.sets).map(|set| &*set.instance).collect();
+        let fetches = |hop: &Hop<'_>| {
+            self.views
+                .boosts(hop.aggregator)
+                .is_some_and(|boosts| boosts.fetches_any(hop.producer, &sets, self.now.mono))
+        };
+        self.schedule.all_ticked_after(self.name) > MAX_FAST_INTERVAL
+            && downstream::walk(self.site, to, Edges::Configured, |_| true).iter().any(fetches)
     }
 
     /// Returns whether the sets of a producer are deliberately left unready on an aggregator until their missed tick or
@@ -265,6 +279,8 @@ pub(in crate::controller) struct CompletedTakeover {
     pub(in crate::controller) ready_at: BTreeMap<Name, MonoTime>,
     /// The producers have stayed with the process that had stopped responding, and nothing shows that it stood still.
     pub(in crate::controller) may_have_worked: bool,
+    /// The process that had failed responds again.
+    pub(in crate::controller) has_resumed: bool,
     /// If `false`, more producers of the same failure may follow.
     pub(in crate::controller) is_complete: bool,
 }

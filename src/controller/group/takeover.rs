@@ -267,6 +267,7 @@ impl Takeover {
                 may_have_worked: self.resumed_at(context).is_some()
                     && !self.has_stood_still(context)
                     && ready_at.keys().all(|producer| state.owners().get(producer) == Some(&self.aggregator)),
+                has_resumed: self.resumed_at(context).is_some(),
                 ready_at,
                 is_complete,
             });

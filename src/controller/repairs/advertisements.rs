@@ -31,6 +31,7 @@ pub(in crate::controller) fn reception_of(
     let partly_connected = if has_timed_out { &[] } else { partly_connected };
     Reception {
         disconnected_advertisers: disconnected_advertisers(&state.site, partly_connected, aggregator, view, now),
+        is_lagging: state.is_overloaded,
         group_endpoints: endpoints.collect(),
         listens_as_v44: Some(view.is_v44),
     }
@@ -90,4 +91,10 @@ pub(in crate::controller) fn aggregators_not_connected_to(state: &ClusterState, 
         })
         .cloned()
         .collect()
+}
+
+/// Returns whether a daemon's advertisers would be judged by late reports, of this instance or of its aggregators'.
+pub(in crate::controller) fn is_lagging(state: &ClusterState, daemon: &Name) -> bool {
+    let mut aggregators = state.site.advertised_to(daemon).filter_map(|aggregator| state.daemons.of(aggregator));
+    state.is_overloaded || aggregators.any(|view| view.source.is_lagging)
 }

@@ -8,20 +8,23 @@
 //!
 //! | Crashes | Effect |
 //! |---|---|
+//! | Two, of a derived policy that has never worked | That policy is withheld, unless the crashes go on without it |
 //! | Three, each at the moment of a fetch | A search for the storage policy that causes them |
 //! | Four or more | The daemon counts as down for increasing periods, and others collect its producers |
 //! | Five, with storage policies | The search, because a series of restarts rarely outlasts such a period |
 
 mod exit;
+mod first_suspects;
 mod policy_search;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use self::exit::{Exit, PolicyStarts, Timing, schema_of, trial_end};
+use self::first_suspects::FirstSuspects;
 use self::policy_search::PolicySearch;
 use crate::controller::state::ClusterState;
-use crate::desired::{Change, IndexedCluster, Subject};
+use crate::desired::{Change, OPENER_PREFIX, Subject};
 use crate::ldmsd::{Command, Verb};
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::failover::CrashLoop;
@@ -55,6 +58,7 @@ struct CrashHistory {
     policy_starts: PolicyStarts,
     /// `None` while the daemon is up.
     exit: Option<Exit>,
+    first_suspects: FirstSuspects,
     consecutive_crashes: u32,
     /// How many of the latest crashes came at the moment of a fetch.
     crashes_at_fetch: u32,
@@ -67,13 +71,7 @@ impl CrashHistory {
 }
 
 impl CrashLoops {
-    pub(in crate::controller) fn on_changes_sent(
-        &mut self,
-        site: &IndexedCluster,
-        daemon: &Name,
-        changes: &[Change],
-        now: MonoTime,
-    ) {
+    pub(in crate::controller) fn on_changes_sent(&mut self, daemon: &Name, changes: &[Change], now: MonoTime) {
         let Some(last_step) = changes.last().and_then(|change| change.steps.last()) else { return };
         let history = self.histories.entry(daemon.clone()).or_default();
         let first_command_at = *history.first_command_at.get_or_insert(now);
@@ -82,9 +80,8 @@ impl CrashLoops {
         }
         for change in changes {
             let Subject::StoragePolicy(policy) = &change.subject else { continue };
-            let configured = site.configured_policy(daemon, policy);
             if change.sends(Verb::StrgpStart) {
-                history.policy_starts.insert(configured, now);
+                history.policy_starts.insert(policy.strip_prefix(OPENER_PREFIX).unwrap_or(policy).into(), now);
             } else {
                 history.policy_starts.remove(policy);
             }
@@ -94,6 +91,10 @@ impl CrashLoops {
     /// Records that a daemon has been down since `since`. Must precede the same news for its reconciler.
     pub(in crate::controller) fn on_down(&mut self, state: &ClusterState, daemon: &Name, since: MonoTime, now: Now) {
         self.backoff_until.remove(daemon);
+        // A store that needed no command from this maestro shows which policies work, too.
+        if state.site.group_of(daemon).is_some_and(|group| !group.stores.is_empty()) {
+            self.histories.entry(daemon.clone()).or_default();
+        }
         if let Some(CrashHistory { exit, policy_starts, .. }) = self.histories.get_mut(daemon) {
             exit.get_or_insert_with(|| Exit::of(state, daemon, policy_starts, since, now));
         }
@@ -115,6 +116,7 @@ impl CrashLoops {
         }
         history.policy_starts.clear();
         let exit = exit?;
+        history.first_suspects.clear(&exit.survivors);
         let is_early = history.first_command_at.take().is_some_and(|sent_at| exit.at <= sent_at + CRASH_WINDOW);
         if !is_early && exit.timing == Timing::Unrelated {
             history.reset_counts();
@@ -123,8 +125,22 @@ impl CrashLoops {
             }
             return None;
         }
-        if self.searches.get_mut(daemon).is_some_and(|search| search.on_crash(&exit.untried, now)) {
+        if history.first_suspects.excuse(state, daemon, &exit.untried)
+            || self.searches.get_mut(daemon).is_some_and(|search| search.on_crash(&exit.untried, now))
+        {
             return None;
+        }
+        if exit.timing != Timing::Unrelated {
+            if let Some(search) = self.searches.get_mut(daemon) {
+                history.first_suspects.clear(&search.release_new_containers(now));
+            }
+            let derived = history.first_suspects.blame(state, daemon, &exit.untried);
+            if !derived.is_empty() {
+                history.reset_counts();
+                self.searches.entry(daemon.clone()).or_default().new_containers.extend(derived.iter().cloned());
+                self.begin_search(state, daemon, derived, now);
+                return None;
+            }
         }
         history.consecutive_crashes += 1;
         history.crashes_at_fetch = if exit.timing == Timing::AtFetch { history.crashes_at_fetch + 1 } else { 0 };
@@ -197,7 +213,10 @@ impl CrashLoops {
     /// Returns the daemons that may get policies back.
     #[must_use]
     pub(in crate::controller) fn on_configured(&mut self, now: MonoTime) -> Vec<Name> {
-        self.histories.values_mut().for_each(CrashHistory::reset_counts);
+        for history in self.histories.values_mut() {
+            history.reset_counts();
+            history.first_suspects.on_configured();
+        }
         for until in self.backoff_until.values_mut() {
             *until = MonoTime::ORIGIN;
         }
@@ -239,7 +258,7 @@ mod tests {
         let daemon = name("a-1");
         let changes = [Change::visible(Subject::Plugin(name("csv")), vec![Command::new(Verb::Load).into()])];
         [100, 200, 300, 400].map(|start| {
-            backoff.on_changes_sent(&state.site, &daemon, &changes, at(start).mono);
+            backoff.on_changes_sent(&daemon, &changes, at(start).mono);
             backoff.on_down(&state, &daemon, at(start + uptime).mono, at(start + uptime));
             let event = backoff.on_up(&state, &daemon, true, at(start + uptime).mono);
             event.is_some_and(|event| event.code == CrashLoop::CODE)

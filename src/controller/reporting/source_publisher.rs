@@ -67,6 +67,7 @@ impl SourcePublisher {
             moved_at: source.moved_at,
             sets: if is_weighed { source.sets.clone() } else { None },
             disconnected_advertisers: source.disconnected_advertisers.clone(),
+            is_lagging: source.is_lagging,
             group_endpoints: source.group_endpoints.clone(),
             listens_as_v44: source.listens_as_v44,
         })
@@ -79,7 +80,7 @@ fn recovers_slowly(state: &ClusterState, sampler: &Name) -> bool {
     let mut producers =
         relations.collected_by(sampler).iter().filter_map(|(group, name)| state.group(group)?.producers.get(name));
     // An advertising sampler connects only after maestro has configured it.
-    producers.any(|producer| if_slow(&producer.reconnect).is_some())
+    producers.any(|producer| if_slow(producer.unresolved_reconnect.as_ref().unwrap_or(&producer.reconnect)).is_some())
         || relations.advertises_to(sampler).next().is_some()
         || state.schedule.is_fetched_slowly(relations, sampler)
 }

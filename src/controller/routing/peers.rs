@@ -55,6 +55,7 @@ impl Controller {
             self.probe_for_dead_connections(daemon, now);
         }
         self.plan_dependent_groups(daemon, now);
+        self.queue_collectors_if_resolved(daemon, now);
     }
 
     /// Publishes what has changed about the daemons of this maestro instance.

@@ -41,6 +41,16 @@ impl Controller {
         }
     }
 
+    /// Records whether maestro handles reports late. The listening groups pass that on to their advertisers.
+    pub(in crate::controller) fn on_overloaded(&mut self, is_overloaded: bool, now: Now) {
+        self.state.is_overloaded = is_overloaded;
+        self.state.caught_up_at = (!is_overloaded).then_some(now.mono);
+        let groups = self.state.site.cluster.groups.iter();
+        for (group, _) in groups.filter(|(_, group)| !group.listeners.is_empty()) {
+            self.scheduler.plan_soon(&self.state, group, "maestro is overloaded, or has caught up", now.mono);
+        }
+    }
+
     /// Marks the aggregators as down for which the first plan of a group waits no longer.
     fn give_up_on_silent_members(&mut self, group: &Name, now: Now) {
         let Some(planner) = self.state.planners.get(group) else { return };

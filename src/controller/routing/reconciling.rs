@@ -41,11 +41,13 @@ impl Controller {
         let other_levels = self.state.other_levels_rescheduled(daemon, now);
         let is_weighed = set_weights::is_weighed(&self.state, daemon);
         let disconnected_aggregators = advertisements::aggregators_not_connected_to(&self.state, daemon);
+        let is_lagging = advertisements::is_lagging(&self.state, daemon);
         let leaving_endpoints = advertisements::endpoints_of_leaving_aggregators(&self.state, daemon);
         let incompatible_aggregators = advertisements::incompatible_aggregators(&self.state, daemon);
         let moved_and_down = self.state.daemons.moved_and_down(&self.state.site, daemon);
         let empty_aggregators = self.state.daemons.empty_aggregators(&self.state.site, daemon);
         let disconnected_and_up = self.state.daemons.disconnected_and_up(&self.state.site, daemon);
+        let down_and_resolved = self.state.daemons.down_and_resolved(&self.state.site, daemon);
         let Some((reconciler, reports)) = self.state.daemons.get_with_reports(daemon) else { return };
         let context = ReconcileContext {
             boost_sources,
@@ -59,11 +61,13 @@ impl Controller {
             is_weighed,
             is_paused: self.state.drains.is_paused(daemon),
             disconnected_aggregators,
+            is_lagging,
             leaving_endpoints,
             incompatible_aggregators,
             moved_and_down,
             empty_aggregators,
             disconnected_and_up,
+            down_and_resolved,
             now,
         };
         let mut outcome = ReconcileOutcome::default();
@@ -162,7 +166,7 @@ impl Controller {
         if let Some(order) = outcome.order
             && let Some(reconciler) = self.state.daemons.get_mut(daemon)
         {
-            self.crash_loops.on_changes_sent(&self.state.site, daemon, &order.changes, now.mono);
+            self.crash_loops.on_changes_sent(daemon, &order.changes, now.mono);
             let message = Message::ApplyRequest(reconciler.dispatch(order));
             self.actions.push(Action::Send { daemon: daemon.clone(), message });
         }

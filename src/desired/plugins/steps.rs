@@ -1,11 +1,9 @@
 //! Builds the commands for a plugin, each with the responses that count as success.
 
-use std::borrow::Cow;
-
 use crate::config::model::DEFAULT_COMPONENT_ID;
 use crate::desired::change::Step;
 use crate::desired::config::{PluginWanted, Schedule};
-use crate::ldmsd::{Attribute, Command, PluginLibrary, PluginProperty, Verb};
+use crate::ldmsd::{Attribute, Command, Verb};
 use crate::util::Name;
 
 /// EEXIST: the plugin instance already exists.
@@ -33,7 +31,7 @@ pub(super) fn load(name: &Name, wanted: &PluginWanted) -> Command {
 /// Returns the `config` steps of a plugin. `accept` has the responses which mean that it is configured already.
 pub(super) fn configure(name: &Name, wanted: &PluginWanted, accept: &'static [i32]) -> impl Iterator<Item = Step> {
     wanted.configs.iter().map(move |options| {
-        let options = with_component_id_fallback(&wanted.plugin, options);
+        let options = with_default_id(options, wanted.default_id);
         let command = Command::new(Verb::Config).with(Attribute::Name, name).with(Attribute::String, options);
         Step::accepting(command, accept)
     })
@@ -62,19 +60,17 @@ pub(super) fn unload(name: &Name, is_started: bool) -> impl Iterator<Item = Step
     is_started.then(|| stop(name)).into_iter().chain([term.into()])
 }
 
-/// Makes the default `component_id` 0 if its variable is unset, for a plugin that rejects an empty value.
+/// Appends `+ID` to a `component_id` that is just the variable.
 ///
-/// Only ldmsd knows whether the variable is set. If it is not, the added word becomes `component_id=0`, and a plugin
-/// reads the first of two values. Otherwise the word becomes an unknown option, such as `component_id7=0`. The word is
-/// not part of the recorded configuration, so that a plugin which runs without it is not reloaded.
-fn with_component_id_fallback<'o>(library: &str, options: &'o str) -> Cow<'o, str> {
-    if !PluginLibrary::named(library).has(PluginProperty::RejectsEmptyComponentId) {
-        return Cow::Borrowed(options);
-    }
-    let fallback = format!("component_id{DEFAULT_COMPONENT_ID}=0");
-    let default = format!("component_id={DEFAULT_COMPONENT_ID}");
-    if options.contains(&fallback) || !options.split_whitespace().any(|word| word == default) {
-        return Cow::Borrowed(options);
-    }
-    Cow::Owned(format!("{fallback} {options}"))
+/// Only ldmsd knows whether the variable is set. A plugin reads the first number of the value: 7 of `7+12`, and 12 of
+/// `+12`. The addition is not part of the recorded configuration, so that a plugin which runs without it is not reloaded.
+fn with_default_id(options: &str, id: Option<u64>) -> String {
+    let Some(id) = id else { return options.to_owned() };
+    let addition = format!("+{id}");
+    let parts = options.split_inclusive(char::is_whitespace).flat_map(|word| {
+        let (text, blank) = word.split_at(word.trim_end().len());
+        let is_variable = text.strip_prefix("component_id=") == Some(DEFAULT_COMPONENT_ID);
+        [text, if is_variable { &addition } else { "" }, blank]
+    });
+    parts.collect()
 }

@@ -15,6 +15,7 @@ use super::{
     Change, ChangeKind, Comparison, Consequence, Loss, Object, Objects, OptionChange, OptionValues, Options, differing,
     losses, stores, unchecked,
 };
+use crate::config::model::DEFAULT_COMPONENT_ID;
 use crate::config::model::{Pushing, Routes, Skip};
 use crate::desired::{
     self, Advertising, DaemonConfig, IndexedCluster, LastApplied, ListenWanted, Roles, Step, Subject, Withheld, changes,
@@ -511,10 +512,10 @@ fn options(steps: &[Step]) -> Options {
                         let secret = if word.contains(HIDDEN) { secrets.next() } else { None };
                         let word = word.replacen(HIDDEN, secret.unwrap_or(HIDDEN), 1);
                         let (option, value) = word.split_once('=').unwrap_or((&word, ""));
-                        // maestro's fallback for an unset `component_id` is not an option of the configuration.
-                        if !option.starts_with("component_id$") {
-                            add(option, value);
-                        }
+                        // The default ID is not an option of the configuration.
+                        let is_default_id =
+                            value.split_once('+').is_some_and(|(first, _)| first == DEFAULT_COMPONENT_ID);
+                        add(option, if is_default_id { DEFAULT_COMPONENT_ID } else { value });
                     }
                 }
                 _ => add(&attribute.to_string(), value),

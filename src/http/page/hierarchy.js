@@ -56,6 +56,13 @@ function drawGroup(box, group, status, found) {
   const stores = part(box, ".stores");
   stores.hidden = !group.stores.count;
   say(stores, `Storage policies: ${group.stores.names.replaceAll(",", ", ")}`);
+  const derived = group.aggregators.flatMap(({ name, containers = [] }) => containers.map((one) => describeContainer(name, one)));
+  fill(part(box, ".containers"), derived, (text) => text, () => document.createElement("p"), say);
+}
+
+function describeContainer(aggregator, { schema, nodes, container, plugin, configured_plugin }) {
+  const plugins = plugin ? ` (plugin ${plugin}; plugin ${configured_plugin} has the configured container)` : "";
+  return `${aggregator} stores ${schema} of ${nodes.names} in container ${container}${plugins}`;
 }
 
 /** A figure with one decimal where that matters. */

@@ -23,7 +23,7 @@ use super::lines::Line;
 use super::remark::Remarks;
 use super::sources::Source;
 use crate::config::model::{
-    AuthDomain, Endpoint, MessagingService, ProducerListener, StoragePolicy, Subscription, Updater,
+    AuthDomain, Endpoint, MessagingService, ProducerListener, StoragePolicy, Subscription, Updater, component_id_for,
 };
 use crate::config::yaml::diagnostic::{Position, Report};
 use crate::config::yaml::node::{Entry, Node, Value};
@@ -104,9 +104,14 @@ impl ParsedDaemon {
         Ok(reader.parsed)
     }
 
-    /// Returns the `producer` name that all sampler plugins agree on, or otherwise the daemon's name.
+    /// Returns the `producer` name that all sampler plugins agree on, or otherwise the daemon's name. A generated file
+    /// keeps the name from which its default ID follows.
     pub(super) fn identity(&self) -> &str {
         let configs = self.plugins.iter().flat_map(|plugin| &plugin.configs);
+        let default_id = ("component_id".to_owned(), Some(component_id_for(&self.name)));
+        if configs.clone().flatten().any(|option| *option == default_id) {
+            return &self.name;
+        }
         let named = configs.flatten().filter(|(option, _)| option == "producer");
         let mut names = named.filter_map(|(_, value)| value.as_deref());
         let first = names.next().filter(|name| !name.has_variable() && *to_hostlist_name(name) == **name);

@@ -115,7 +115,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin("cray_power_sampler", Periodic, &[Rename]).on(V4_4, &[Reload]),
     plugin("curated_metrics", Periodic, &[Reload, Rename, LoadTwice, HasLists]),
     plugin("cxi_sampler", Periodic, &[Reload, Rename, LoadTwice, HasLists]),
-    plugin("daos_sampler", EventDriven, &[Reload, Rename, RejectsEmptyComponentId]),
+    plugin("daos_sampler", EventDriven, &[Reload, Rename]),
     plugin("darshan_stream_store", Consumer, &[Requires(&["path"]), ToleratesSecondConfig, Rename, ReadsStreams])
         .on(V4_4, &[Reload, UnloadNeedsUse]),
     plugin("dcgm_sampler", Periodic, &[Rename]).on(V4_4, &[Reload]),
@@ -162,7 +162,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin("ibnet", Periodic, &[Reload, Rename]),
     plugin("ipmireader", Periodic, &[Reload, Rename]),
     plugin("ipmisensors", Periodic, &[Reload, Rename]),
-    plugin("jobid", Periodic, &[Reload, RejectsEmptyComponentId, MakesJobSet]),
+    plugin("jobid", Periodic, &[Reload, MakesJobSet]),
     plugin(
         "jobinfo",
         EventDriven,
@@ -218,8 +218,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin("lustre2_client", Periodic, &[ToleratesSecondConfig, Rename]).on(V4_4, &[Reload]),
     plugin("lustre2_mds", Periodic, &[Reload, Rename]),
     plugin("lustre2_oss", Periodic, &[Reload, Rename]),
-    plugin("lustre_client", EventDriven, &[Reload, Rename, RejectsEmptyComponentId, SchemasContain("lustre")])
-        .on(SINCE_4_5, &[KeepsJobSet]),
+    plugin("lustre_client", EventDriven, &[Reload, Rename, SchemasContain("lustre")]).on(SINCE_4_5, &[KeepsJobSet]),
     plugin("lustre_mdc", EventDriven, &[Reload, SchemasContain("lustre")]).on(SINCE_4_5, &[KeepsJobSet]),
     plugin("lustre_mdt", EventDriven, &[Reload, Rename, HasSetsPerJob, SchemasContain("lustre")]),
     plugin("lustre_ost", EventDriven, &[Reload, Rename, HasSetsPerJob, SchemasContain("lustre")]),

@@ -42,7 +42,6 @@ fn contradictions(facts: &PluginFacts, version: LdmsVersion) -> Vec<String> {
             is_fatal(Trial::ConfigTwice).filter(|it| *it).map(|_| false),
         ),
         ("hangs after a refusal", has(HangsAfterRefusal), is_fatal(Trial::ConfigAfterRefusal)),
-        ("accepts an empty ID", !has(RejectsEmptyComponentId), works(Trial::ConfigWithEmptyId)),
         ("must be used before term", has(UnloadNeedsUse), needs_use),
         ("needs a schema", needs_schema, is_fatal(Trial::Store)),
         ("crashes on flush", has(CrashesOnFlush) || needs_schema, is_fatal(Trial::StoreWithFlush)),

@@ -75,6 +75,11 @@ pub enum CollectionObstacle {
         other: Name,
         host: String,
     },
+    /// `other` has advertised itself with a host name that differs only after the producer's `name`.
+    HostNameCut {
+        other: Name,
+        name: Name,
+    },
     /// Another producer already delivers the same metric sets.
     DuplicateSets,
     /// maestro can connect to the daemons, but their aggregator cannot.
@@ -219,6 +224,12 @@ impl CollectionObstacle {
                 return format!(
                     "{other} already advertises with the host name `{host}`, and {group} accepts each name only \
                      once. Give the nodes unique host names with `hostnamectl`."
+                );
+            }
+            CollectionObstacle::HostNameCut { other, name } => {
+                return format!(
+                    "ldmsd cuts the name of an advertiser to 31 characters, and {other} already advertises as `{name}`. \
+                     Give the nodes host names that differ earlier, or list them under `peers`."
                 );
             }
             CollectionObstacle::DuplicateSets => {

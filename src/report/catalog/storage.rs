@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use itertools::Itertools;
+
 use super::declare::conditions;
 use super::metric_sets::{AffectedSets, Mismatch, with_sole_group};
 use super::wording::{SEE_UNLOCK, list};
@@ -61,6 +63,8 @@ pub enum Withholding {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Suspicion {
     pub(crate) withholding: Withholding,
+    /// The policy is suspected because of its derived container.
+    pub(crate) has_new_container: bool,
     /// The policy is running again.
     pub(crate) is_on_trial: bool,
 }
@@ -202,7 +206,8 @@ conditions! {
         let condition = site.not_storing(sets).advice(format!(
             "Storage policy {store} has no `decomposition`, so it stores only sets with the same metrics as the first \
              set it received. {}Once all samplers agree, give the policy a new `container`. If they will keep \
-             differing, give these sets their own `schema`, or add a `decomposition`.",
+             differing, give these sets their own `schema`, or add a `decomposition`. Derived containers hold at most eight \
+             lists of metrics, and only in CSV and SOS.",
             explain(difference.as_ref())
         ));
         if *is_confirmed {
@@ -218,6 +223,31 @@ conditions! {
             );
             Condition { what, ..condition }
         }
+    }
+
+    /// All rows of a storage policy go to derived containers.
+    CONTAINER_BYPASSED = ContainerBypassed {
+        groups: NameSet,
+        policy: Name,
+        container: String,
+        derived: NameSet,
+        packs_arrays: bool,
+    } => {
+        let arrays = if *packs_arrays {
+            " If the arrays still differ in length, also write `expand_array: false` in the `config` of its store plugin."
+        } else {
+            ""
+        };
+        let what = format!("container {container} gets no rows from storage policy {policy} of {}", list(groups));
+        let condition = Condition::warning(what)
+            .advice(format!(
+                "No row is lost: they go to {}. A program that reads only the configured container finds no new ones. \
+                 Once the nodes have the metrics that they will keep, give the policy a new `container`.{arrays}",
+                derived.iter().join(", ")
+            ))
+            .resolution(format!("storage policy {policy} no longer bypasses its configured container"))
+            .object(policy);
+        with_sole_group(condition, groups)
     }
 
     /// A storage policy without metric sets has kept other metrics than the rest of its group stores.
@@ -295,10 +325,20 @@ conditions! {
         /// The policy is running again on all these aggregators.
         is_on_trial: bool,
         has_decomposition: bool,
+        /// The configured policy, if `policy` is a derived one.
+        derived_from: Option<Name>,
+        /// The `path` in which ldmsd may be unable to create the derived container.
+        derived_in: Option<String>,
         unstored_sets: usize,
     } => {
         let places = list(aggregators);
-        let likely_cause = if *has_decomposition {
+        let delay = if derived_in.is_some() { "15 minutes to four hours" } else { "one minute to one hour" };
+        let likely_cause = if let Some(path) = derived_in {
+            &format!(
+                "It writes to a derived container, which ldmsd creates beside the configured one. Give the user of the \
+                 ldmsd the permission to create directories in {path}."
+            )
+        } else if *has_decomposition {
             "Check the path of its store, and the lists and record members in its decomposition."
         } else {
             &format!(
@@ -320,7 +360,7 @@ conditions! {
                 "is disabled there",
                 format!(
                     "Its data is not being stored there. {likely_cause} maestro retries after a delay that doubles \
-                     from one minute to one hour, and at once if you restart the ldmsd or change the configuration."
+                     from {delay}, and at once if you restart the ldmsd or change the configuration."
                 ),
             ),
             (false, Withholding::AwaitsTrial) => (
@@ -333,7 +373,8 @@ conditions! {
         let what = format!("storage policy {policy} {crashed} ldmsd on {places} and {state}");
         let resolution = format!("storage policy {policy} {ending}");
         let condition = if *unstored_sets > 0 {
-            Condition { policies: NameSet::from_iter([policy.clone()]), ..Condition::critical(*unstored_sets, what) }
+            let policies = NameSet::from_iter([derived_from.as_ref().unwrap_or(policy).clone()]);
+            Condition { policies, ..Condition::critical(*unstored_sets, what) }
         } else {
             Condition::warning(what)
         };

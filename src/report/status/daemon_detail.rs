@@ -40,6 +40,9 @@ pub struct DaemonDetail {
     pub not_stored: Vec<String>,
     /// The plugins that are configured for the daemon.
     pub plugins: Vec<Name>,
+    /// As in [`Node`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub default_component_id: Option<u64>,
     /// The sampling interval of each plugin.
     pub intervals: BTreeMap<Name, String>,
     /// By plugin, the groups that store only some of its samples, each with the time between two fetches.
@@ -197,6 +200,7 @@ impl DetailBuilder<'_> {
             newest_age_s: node.newest_age_s,
             not_stored: node.not_stored,
             plugins: self.plugins_of(name).map(|plugin| plugin.instance.clone()).collect(),
+            default_component_id: node.default_component_id,
             intervals: self
                 .plugins_of(name)
                 .filter_map(|plugin| Some((plugin.instance.clone(), plugin.interval.as_ref()?.in_units())))
@@ -356,6 +360,7 @@ pub(crate) fn about(detail: &DaemonDetail, status: &Status) -> Vec<String> {
         let label = if detail.state == DaemonState::Unknown { "configured plugins" } else { "plugins" };
         lines.push(format!("{label}: {}", plugins.join(", ")));
     }
+    lines.extend(detail.default_component_id.map(|id| format!("default component ID: {id}")));
     for (plugin, groups) in &detail.stored_intervals {
         lines.extend(groups.iter().map(|(group, interval)| format!("{group} stores {plugin} only every {interval}")));
     }
@@ -368,11 +373,19 @@ pub(crate) fn about(detail: &DaemonDetail, status: &Status) -> Vec<String> {
         lines.extend(own.set_memory.map(|memory| format!("set memory: {memory}, {}", pluralize(own.sets, "set"))));
     }
     for aggregator in status.aggregators() {
-        for DerivedContainer { schema, container, nodes, .. } in &aggregator.containers {
+        for derived @ DerivedContainer { schema, container, nodes, .. } in &aggregator.containers {
             if aggregator.name == detail.daemon {
-                lines.push(format!("stores {schema} of {} in container {container}", nodes.folded()));
+                lines.push(format!(
+                    "stores {schema} of {} in container {container}{}",
+                    nodes.folded(),
+                    derived.plugins()
+                ));
             } else if nodes.contains(&detail.daemon) {
-                lines.push(format!("{} stores its {schema} in container {container}", aggregator.name));
+                lines.push(format!(
+                    "{} stores its {schema} in container {container}{}",
+                    aggregator.name,
+                    derived.plugins()
+                ));
             }
         }
     }

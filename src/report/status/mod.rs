@@ -162,6 +162,9 @@ pub struct Gaps {
     pub samples: u64,
     /// The number of `incidents` that lost an unknown number of samples, in addition to `samples`.
     pub uncounted: usize,
+    /// How often a CSV store has exited with buffers that a crash would lose. `samples` does not count their rows.
+    #[serde(default)]
+    pub buffered_exits: usize,
     /// When the latest incident ended, in milliseconds since the epoch.
     pub last_ms: u64,
 }
@@ -169,9 +172,14 @@ pub struct Gaps {
 impl Gaps {
     /// Sums the lost samples that these events report.
     pub fn of<'e>(events: impl IntoIterator<Item = &'e LoggedEvent>) -> Gaps {
-        events.into_iter().filter(|event| event.reports_loss()).fold(Gaps::default(), |all, event| {
-            let (samples, last_ms) = event.gap.as_ref().map_or((0, event.at_ms), |gap| (gap.samples, gap.until_ms));
-            all.merged_with(&Gaps { incidents: 1, samples, uncounted: usize::from(event.is_loss_unknown), last_ms })
+        events.into_iter().fold(Gaps::default(), |all, event| {
+            let mut own = Gaps { buffered_exits: usize::from(event.may_lose_buffers), ..Gaps::default() };
+            if event.reports_loss() {
+                (own.samples, own.last_ms) =
+                    event.gap.as_ref().map_or((0, event.at_ms), |gap| (gap.samples, gap.until_ms));
+                (own.incidents, own.uncounted) = (1, usize::from(event.is_loss_unknown));
+            }
+            all.merged_with(&own)
         })
     }
 
@@ -180,6 +188,7 @@ impl Gaps {
             incidents: self.incidents + other.incidents,
             samples: self.samples + other.samples,
             uncounted: self.uncounted + other.uncounted,
+            buffered_exits: self.buffered_exits + other.buffered_exits,
             last_ms: self.last_ms.max(other.last_ms),
         }
     }

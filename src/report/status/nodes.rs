@@ -51,6 +51,9 @@ pub struct Node {
     pub version: Option<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_restart: bool,
+    /// The `component_id` that maestro gives a plugin if the ldmsd's environment has no `LDMS_COMPONENT_ID`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub default_component_id: Option<u64>,
 }
 
 /// Selects the nodes that match any flag that is set, or all nodes if none is. A drained node is neither down nor late.
@@ -239,6 +242,7 @@ pub fn nodes(
             has_no_plugin: without_plugins.is_some_and(|condition| condition.concerns(name)),
             version: status.version_of(name).map(str::to_owned),
             awaits_restart: status.awaiting_restart.contains(name),
+            default_component_id: cluster.default_component_id_in_use(relations, daemon),
         };
         Node { severity: node.assess(), ..node }
     };

@@ -39,6 +39,11 @@ pub struct Conditions {
     pub static_decompositions: BTreeMap<String, Vec<String>>,
     /// Storage policies that crash the daemon at the second sample of a metric set.
     pub fatal_policies: BTreeSet<String>,
+    /// The only containers that `store_csv` may write to, if it may not create others. It aborts at the first row for one.
+    pub writable_containers: Option<BTreeSet<String>>,
+    /// The SOS containers on the host's disk, unless all exist. The first schema of a new one crashes the daemon if it has
+    /// 192 to 205 metrics.
+    pub sos_containers: Option<BTreeSet<String>>,
     /// Transports that are not installed, such as `rdma`.
     pub missing_transports: BTreeSet<String>,
     /// Host names that the daemon cannot resolve. It accepts the command that starts an advertised producer of such a

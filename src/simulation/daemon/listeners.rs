@@ -210,7 +210,7 @@ impl Daemon {
         }
         let mut listeners = self.listeners.values_mut();
         let listener = listeners.find(|listener| listener.accepts(host, address)).ok_or(errno::ENOENT)?;
-        let name = format!("{host}:{port}");
+        let name: String = format!("{host}:{port}").chars().take(31).collect();
         let disable_start = listener.disable_start;
         if !listener.producers.contains(&name) {
             listener.producers.push(name.clone());

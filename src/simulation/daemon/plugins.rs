@@ -23,6 +23,8 @@ pub(super) struct Plugin {
     /// The position in the load order. LDMS 4.4 lists the most recently loaded plugin first.
     order: u64,
     configured: bool,
+    /// The first number in the option, which is what `atoi` reads.
+    component_id: u32,
     /// The plugin has refused a configuration without releasing its lock.
     holds_lock: bool,
     running: Option<Sampling>,
@@ -78,6 +80,7 @@ impl Plugin {
             facts,
             order,
             configured: false,
+            component_id: 0,
             holds_lock: false,
             running: None,
             schedule_us: (SECOND_US, 0),

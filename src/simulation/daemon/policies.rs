@@ -386,6 +386,25 @@ impl Daemon {
                 Ok(false) => continue,
                 Err(reason) => return self.actions.push(Action::Exit { reason }),
             }
+            let (library, container) = (plugin.library_name(), row.container);
+            if library == "store_csv"
+                && self.conditions.writable_containers.as_ref().is_some_and(|own| !own.contains(container))
+            {
+                return self.actions.push(Action::Exit { reason: "store_csv could not create a container" });
+            }
+            if library == "store_sos"
+                && policy.digest == Some(set.digest())
+                && self.conditions.sos_containers.as_mut().is_some_and(|all| all.insert(container.to_owned()))
+            {
+                self.actions.push(Action::CreatedContainer(container.to_owned()));
+                if (192..=205).contains(&policy.metrics.len()) {
+                    return self.actions.push(Action::Exit { reason: "a new SOS container got about 200 metrics" });
+                }
+            }
+            // SOS cannot write a row that lacks the metrics of its indexes.
+            if library == "store_sos" && policy.metrics.len() == 1 && policy.metrics[0] == "component_id" {
+                continue;
+            }
             policy.sent_rows += u64::from(!self.conditions.lacks_broker);
             let now_s = now_us / SECOND_US;
             if policy.sender_stats.is_none_or(|(time_s, _)| now_s >= time_s + SENDER_STATS_INTERVAL_S) {

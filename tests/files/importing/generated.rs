@@ -17,7 +17,8 @@ fn attribute<'l>(line: &'l str, key: &str) -> &'l str {
 /// Returns the sorted words of a line, without the defaults that maestro fills in.
 fn written_words(line: &str) -> BTreeSet<&str> {
     let is_filled_in = |word: &str| {
-        word == "component_id=${LDMS_COMPONENT_ID}" || (line.starts_with("updtr_add ") && word.starts_with("offset="))
+        word.starts_with("component_id=${LDMS_COMPONENT_ID}")
+            || (line.starts_with("updtr_add ") && word.starts_with("offset="))
     };
     line.split(' ').filter(|word| !is_filled_in(word)).collect()
 }

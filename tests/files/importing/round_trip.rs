@@ -1,5 +1,7 @@
 //! Tests that the files which maestro generates survive an import unchanged.
 
+use std::collections::BTreeMap;
+
 use super::{imported, startup_files};
 use crate::{read, references, text_of};
 
@@ -44,4 +46,20 @@ fn generated_files_round_trip_through_import() {
         }
         assert_eq!(again.len(), files.len(), "{name}");
     }
+}
+
+#[test]
+fn default_ids_stay_out_of_the_imported_file() {
+    let yaml = "
+daemons: [ { names: 'node-[1-3]', hosts: 'h-[1-3]', endpoints: [ { ports: 411, maestro_comm: true } ] } ]
+samplers: [ { daemons: 'node-[1-3]', plugins: [ { name: meminfo, interval: 1s, config: { producer: 'host-[1-3]' } } ] } ]";
+    let files = startup_files(&read("site.yaml", yaml));
+    let texts: Vec<(&str, &str)> = files.iter().map(|(path, text)| (path.as_str(), text.as_str())).collect();
+    let (imported, _) = imported(&texts);
+    assert!(!imported.to_lowercase().contains("component_id"), "{imported}");
+    let ids = |files: &BTreeMap<String, String>| -> Vec<String> {
+        let words = files.values().flat_map(|text| text.split_whitespace());
+        words.filter(|word| word.starts_with("component_id=${LDMS_COMPONENT_ID}+")).map(str::to_owned).collect()
+    };
+    assert_eq!((ids(&files).len(), ids(&startup_files(&read("again.yaml", &imported)))), (3, ids(&files)));
 }

@@ -92,7 +92,7 @@ pub(crate) const CASES: &[Case] = &[
     case(("a plugin", "plugin"), ("plugin: meminfo", "plugin: vmstat"), "s-1", "load name=mem plugin=vmstat", "shown"),
     case(("a plugin", "interval"), ("meminfo, interval: 1s", "meminfo, interval: 2s"), "s-1", "start name=mem interval=2000000 offset=0", "shown"),
     case(("a plugin", "offset"), ("meminfo, interval: 1s", "meminfo, interval: 1s, offset: 10ms"), "s-1", "start name=mem interval=1000000 offset=10000", "shown"),
-    case(("a plugin", "config"), ("{ schema: meminfo }] }\n  csv", "'instance=x producer=y'] }\n  csv"), "s-1", "config name=mem component_id=${LDMS_COMPONENT_ID} instance=x producer=y", "shown"),
+    case(("a plugin", "config"), ("{ schema: meminfo }] }\n  csv", "'instance=x producer=y'] }\n  csv"), "s-1", "config name=mem component_id=${LDMS_COMPONENT_ID}+5800001 instance=x producer=y", "shown"),
     case(("a plugin", "exclusive_thread"), ("meminfo, interval: 1s", "meminfo, interval: 1s, exclusive_thread: true"), "s-1", "start name=mem interval=1000000 offset=0 exclusive_thread=1", "taken"),
     case(("a store", "name"), ("name: keep", "name: kept"), "a", "strgp_add name=kept plugin=csv container=box schema=meminfo", "shown"),
     case(("a store", "plugin"), ("plugin: csv,", "plugin: { name: flat, plugin: store_flatfile },"), "a", "strgp_add name=keep plugin=flat container=box schema=meminfo", "shown"),

@@ -330,11 +330,33 @@ impl Examples {
                     withholding,
                     is_on_trial,
                     has_decomposition: false,
+                    derived_from: None,
+                    derived_in: None,
                     unstored_sets: 2,
                 });
             }
         }
         self.add(DecompositionChanged { aggregators: only("top"), path: "/rows.json".into(), policies: only("mem") });
+        self.add(StoragePolicyCrashes {
+            aggregators: only("top"),
+            policy: "mem-17a7c04".into(),
+            withholding: Withholding::Disabled,
+            is_on_trial: false,
+            has_decomposition: false,
+            derived_from: Some("mem".into()),
+            derived_in: Some("/data".into()),
+            unstored_sets: 0,
+        });
+        for packs_arrays in [false, true] {
+            let (policy, container) = ("mem".into(), "site".into());
+            self.add(ContainerBypassed {
+                groups: only("top"),
+                policy,
+                container,
+                derived: only("site-17a7c04"),
+                packs_arrays,
+            });
+        }
         self.add(SpareStoreMismatch { aggregators: only("top"), policy: "mem".into() });
         self.add(DuplicateStoragePolicies { aggregators: only("top"), policies: only("old") });
         self.add(DuplicatePlugins { samplers: nodes(), plugin: "old".into(), can_unload: true });

@@ -134,6 +134,8 @@ fn aggregator(state: DaemonState) -> Aggregator {
             schema: text(),
             container: text(),
             packs_arrays: true,
+            plugin: Some("procstat".into()),
+            configured_plugin: Some("vmstat".into()),
             nodes: names(),
         }],
     }
@@ -219,7 +221,7 @@ pub(crate) fn status() -> Status {
         ages: BTreeMap::new(),
         refusals: vec![refusal()],
         findings: vec![condition()],
-        gaps: Gaps { incidents: 1, samples: 1, uncounted: 1, last_ms: 1 },
+        gaps: Gaps { incidents: 1, samples: 1, uncounted: 1, buffered_exits: 1, last_ms: 1 },
         assessment: assessment(),
         words: StatusText {
             verdict: text(),
@@ -235,6 +237,7 @@ fn node() -> Node {
     Node {
         version: Some("4.5.3".to_owned()),
         awaits_restart: true,
+        default_component_id: Some(1),
         name: "node-1".into(),
         host: text(),
         state: DaemonState::Up,
@@ -262,6 +265,7 @@ fn daemon_detail() -> DaemonDetail {
         steps: vec![text()],
     };
     DaemonDetail {
+        default_component_id: Some(1),
         daemon: "node-1".into(),
         host: text(),
         state: DaemonState::Up,
@@ -304,6 +308,7 @@ fn event() -> LoggedEvent {
         uncollected: names(),
         gap: Some(Box::new(Gap { samples: 1, from_ms: 1, until_ms: 2, samplers: names(), ..Gap::default() })),
         is_loss_unknown: true,
+        may_lose_buffers: true,
     }
 }
 

@@ -40,17 +40,18 @@ fn assert_warning(golden: &str, edits: &[(&str, &str)], phrase: &str) {
 fn rows_that_identify_no_node() {
     let decomposed = (POLICY_END, "schema: meminfo, decomposition: /rows.json }");
     let with_config = |config: &str| format!("meminfo: {{ interval: 1s, config: {config} }}");
-    assert_warning("component_id", &[SOS], "`node-[1-4]` share a `component_id`");
-    assert_warning("component_id_decomposed", &[decomposed], "unless the decomposition");
-    assert!(warnings(&[SOS, (MEMINFO, &with_config("{ component_id: 7 }"))]).contains("share a `component_id`"));
+    let same_id = (MEMINFO, &*with_config("{ component_id: 7 }"));
+    assert_warning("component_id", &[SOS, same_id], "`node-[1-4]` share a `component_id`");
+    assert_warning("component_id_decomposed", &[decomposed, same_id], "unless the decomposition");
     let own_line = with_config("'producer=${HOSTNAME} instance=${HOSTNAME}/meminfo'");
-    assert!(warnings(&[SOS, (MEMINFO, &own_line)]).contains("share a `component_id`"));
     let two_entries =
         "{ daemons: 'node-[1-2]', plugins: [ meminfo ] }\n  - { daemons: 'node-[3-4]', plugins: [ meminfo ] }";
     let same_range = with_config("{ component_id: '[1-2]' }");
     let edits = [SOS, ("{ daemons: *nodes, plugins: [ meminfo ] }", two_entries), (MEMINFO, &same_range)];
     assert!(warnings(&edits).contains("share a `component_id`"));
 
+    assert_eq!(warnings(&[SOS]), "");
+    assert_eq!(warnings(&[SOS, (MEMINFO, &own_line)]), "");
     assert_eq!(warnings(&[SOS, COMPONENT_IDS]), "");
     assert_eq!(warnings(&[SOS, COMPONENT_IDS, (MEMINFO, &own_line)]), "");
     assert_eq!(warnings(&[SOS, (MEMINFO, &with_config("{ component_id: '[1-4]' }"))]), "");
@@ -58,13 +59,45 @@ fn rows_that_identify_no_node() {
 }
 
 #[test]
+fn rows_without_a_default_id_of_their_own() {
+    let shares = |edits: &[(&str, &str)]| warnings(edits).contains("share a `component_id`");
+    // Naming the variable in one plugin says nothing about another.
+    let own = "[ meminfo, { name: site_sampler, interval: 1s, config: { schema: own } } ]";
+    let names_variable = (MEMINFO, "meminfo: { interval: 1s, config: { component_id: '${LDMS_COMPONENT_ID}' } }");
+    assert!(shares(&[SOS, names_variable, ("[ meminfo ]", own), (POLICY_END, "schema: own }")]));
+    assert!(shares(&[SOS, ("maestro_comm: true", "maestro_comm: false")]));
+    let same_number = ("names: &nodes node-[1-4]", "names: &nodes 'node-[1-3],node-01'");
+    assert!(warnings(&[SOS, same_number]).contains("`node-1,node-01` share a `component_id`"));
+}
+
+#[test]
+fn common_path_of_a_group_gets_a_note_or_a_warning() {
+    let second =
+        ("{ names: agg, hosts: agg,", "{ names: 'agg-[1-2]', hosts: 'agg-[1-2]', environment: { STORE: 'a[1-2]' },");
+    let group = ("daemons: agg,", "daemons: 'agg-[1-2]',");
+    let with_path = |path| warnings(&[second, group, group, ("/data", path)]);
+    let levels = ["/data", "/lustre/data"].map(|path| with_path(path).split(": ").nth(1).unwrap().to_owned());
+    assert_eq!(levels, ["note", "warning"]);
+    assert_eq!(with_path("'/data/${STORE}'"), "");
+}
+
+#[test]
+fn long_reconnect_is_judged_only_if_it_stays() {
+    let long = ("updaters:", "reconnect: 60s, updaters:");
+    assert!(warnings(&[long]).contains("not collected for up to 60s"));
+    let text = warnings(&[long, ("node-[1-4]", "node-[1-12]"), ("[1-4]", "[1-12]")]);
+    assert!(text.contains("so maestro uses 500ms") && !text.contains("warning"), "{text}");
+}
+
+#[test]
 fn decomposition_on_this_host_decides_whether_rows_identify_their_node() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let policy = format!("schema: meminfo, decomposition: {} }}", file.path().display());
     std::fs::write(&file, r#"{ "type": "as_is" }"#).unwrap();
-    assert!(warnings(&[(POLICY_END, &policy)]).contains("will not identify their node\n"));
+    let same_id = ("RACK: r1", "LDMS_COMPONENT_ID: 7");
+    assert!(warnings(&[(POLICY_END, &policy), same_id]).contains("will not identify their node\n"));
     std::fs::write(&file, r#"{ "type": "static", "rows": [ { "cols": [ { "src": "producer" } ] } ] }"#).unwrap();
-    assert_eq!(warnings(&[(POLICY_END, &policy)]), "");
+    assert_eq!(warnings(&[(POLICY_END, &policy), same_id]), "");
 }
 
 #[test]

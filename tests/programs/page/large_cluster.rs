@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use maestro::http::Overview;
-use maestro::report::status::{Uncollected, UncollectedReason};
+use maestro::report::status::{DerivedContainer, Uncollected, UncollectedReason};
 
 use super::browser::Browser;
 use super::cluster::{cluster, configuration, exempted, names, samplers_down};
@@ -174,4 +174,22 @@ async fn node_table_keeps_its_page_but_the_legend_drops_its_filter() {
         page.until(ROWS, "sampler-9").await;
     })
     .await;
+}
+
+#[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
+async fn storing_group_shows_its_derived_containers() {
+    let mut status = cluster(NODES, AGGREGATORS);
+    status.groups[1].aggregators[0].containers = vec![DerivedContainer {
+        policy: "memory".into(),
+        schema: "meminfo".to_owned(),
+        container: "site-17a7c04".to_owned(),
+        packs_arrays: false,
+        plugin: None,
+        configured_plugin: None,
+        nodes: names("sampler", 1..=2),
+    }];
+    let (mut port, _free, mut page) = open().await;
+    let check = page.until("#levels .containers p", "top stores meminfo of sampler-[1-2] in container site-17a7c04");
+    port.serve_while(|| overview_of(status.clone()), check).await;
 }

@@ -8,6 +8,7 @@ pub(crate) mod generated_files;
 pub(crate) mod initial_states;
 mod omitted_auth;
 mod optional_keys;
+mod reconnect;
 mod removed_advertisers;
 pub(crate) mod set_deletions;
 mod set_names;

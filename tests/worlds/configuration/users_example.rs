@@ -1,11 +1,15 @@
-//! The example of the Python maestro, with `offset: 0ms` on every level, stores every sample.
+//! The example of the Python maestro, with `offset: 0ms` on every level, stores every sample under the ID of its node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::ldmsd::{Attribute, Verb};
+use maestro::config::model::Relations;
+use maestro::ldmsd::{Attribute, Command, Verb};
+use maestro::report::catalog::storage::StoragePolicyMatchesNothing;
+use maestro::report::status::daemon_details;
 use maestro::simulation::daemon::LdmsVersion;
 
 use crate::harness::clusters::read;
+use crate::harness::faults::kernel;
 use crate::harness::scenarios::name;
 use crate::harness::startup_files::{commands_of_files, run_files};
 use crate::harness::variants::Variant;
@@ -13,32 +17,44 @@ use crate::harness::world::{SECOND_US, World};
 
 const EXAMPLE: &str = include_str!("../../fixtures/user-example/ldms.yaml");
 
-fn example(version: LdmsVersion) -> World {
-    // The example also gives `procstat` the schema of `vmstat`, which maestro rightly reports.
-    let yaml = EXAMPLE.replace("[ \"schema=vmstat", "[ \"schema=procstat");
-    // The ldmsds of the example have these variables in their own environment.
-    let variables = "    environment : { HOSTNAME : *node-hosts, LDMS_COMPONENT_ID : '[1-10]' }\n    endpoints :\n";
-    let yaml = yaml.replacen("    endpoints :\n", variables, 1);
+/// The example as it is, apart from `HOSTNAME`, which the unit of an ldmsd sets.
+fn example(version: LdmsVersion, edit: impl Fn(String) -> String) -> World {
+    let variables = "    environment : { HOSTNAME : *node-hosts }\n    endpoints :\n";
+    let yaml = edit(EXAMPLE.replacen("    endpoints :\n", variables, 1));
     let mut world = World::in_variant(1, version, Variant::Peers, read(&yaml));
     world.skip_convergence_check();
+    world.empty_sos_paths();
+    // The example gives `procstat` the schema of `vmstat`, so the policy for `procstat` has no set.
+    world.history.expected_findings = [StoragePolicyMatchesNothing::CODE].into();
     world
 }
 
-/// Checks that the CSV store has one row of each node for each second from `since_us` on.
+/// Returns the `component_id` of a plugin on each node.
+fn ids(world: &World, plugin: &str) -> Vec<u32> {
+    let id = |host: String| world.network.daemon(&host).unwrap().component_id(&format!("{host}/{plugin}")).unwrap();
+    (1..=10).map(|node| id(format!("node-{node}"))).collect()
+}
+
+/// Checks that SOS has one row of each node and plugin for each second from `since_us` on, under ten IDs.
 #[track_caller]
 fn assert_complete(world: &World, since_us: u64) {
-    let mut rows: BTreeMap<u64, usize> =
-        (since_us / SECOND_US..world.now_us() / SECOND_US - 1).map(|at| (at, 0)).collect();
-    for row in world.network.rows.iter().filter(|row| row.policy == "csv") {
-        rows.entry(row.sampled_us / SECOND_US).and_modify(|count| *count += 1);
+    for plugin in ["meminfo", "vmstat", "procstat"] {
+        let mut rows: BTreeMap<u64, usize> =
+            (since_us / SECOND_US..world.now_us() / SECOND_US - 1).map(|at| (at, 0)).collect();
+        for row in
+            world.network.rows.iter().filter(|row| row.policy.starts_with("sos") && row.instance.ends_with(plugin))
+        {
+            rows.entry(row.sampled_us / SECOND_US).and_modify(|count| *count += 1);
+        }
+        assert!(rows.len() > 30 && rows.values().all(|count| *count == 10), "{plugin}: {rows:?}");
+        assert_eq!(BTreeSet::from_iter(ids(world, plugin)).len(), 10, "{plugin}");
     }
-    assert!(rows.len() > 30 && rows.values().all(|count| *count == 10), "{rows:?}");
 }
 
 #[test]
-fn example_stores_every_sample_at_rest_and_through_a_drain() {
+fn example_stores_every_sample_at_rest_through_a_drain_and_after_a_kernel_update() {
     for version in [LdmsVersion::V44, LdmsVersion::V45] {
-        let mut world = example(version);
+        let mut world = example(version, |yaml| yaml);
         world.start_maestro();
         world.run_for(30 * SECOND_US);
         let begin_us = world.now_us();
@@ -49,17 +65,22 @@ fn example_stores_every_sample_at_rest_and_through_a_drain() {
         world.undrain(&name("l1-aggs-11"));
         world.run_for(20 * SECOND_US);
         assert_complete(&world, begin_us);
+        let mut configured = world.network.rows.iter().filter(|row| row.policy == "sos-vmstat");
+        assert!(configured.all(|row| row.container == "ldms_data" && row.instance.ends_with("/vmstat")));
 
-        let configs = world.history.commands_since(0).filter(|sent| sent.command.verb == Verb::Config);
-        let mut of_samplers = configs.filter(|sent| sent.daemon.starts_with("sampler"));
-        assert!(of_samplers.all(|sent| sent.command.get(Attribute::String).unwrap().contains("component_id=")));
+        world.reboot_with(&name("sampler-3"), kernel(1));
+        world.run_for(15 * SECOND_US);
+        let begin_us = world.now_us();
+        world.run_for(40 * SECOND_US);
+        assert_complete(&world, begin_us);
     }
 }
 
 #[test]
 fn example_stores_every_sample_from_generated_files() {
     for version in [LdmsVersion::V44, LdmsVersion::V45] {
-        let mut world = example(version);
+        // Only a running maestro derives a container for the second plugin of a schema.
+        let mut world = example(version, |yaml| yaml.replace("[ \"schema=vmstat", "[ \"schema=procstat"));
         let files = commands_of_files(&world, version);
         assert_eq!(run_files(&mut world, &files), [""; 0]);
         world.run_for(30 * SECOND_US);
@@ -67,4 +88,24 @@ fn example_stores_every_sample_from_generated_files() {
         world.run_for(60 * SECOND_US);
         assert_complete(&world, begin_us);
     }
+}
+
+#[test]
+fn variable_of_the_process_and_written_number_win_over_the_default_id() {
+    let mut world = example(LdmsVersion::V45, |yaml| {
+        yaml.replace("\"schema=vmstat producer", "\"component_id=5 schema=vmstat producer")
+    });
+    let set_variable = Command::new(Verb::Env).with(Attribute::String, "LDMS_COMPONENT_ID=101");
+    assert_eq!(world.network.request("node-1", &set_variable).unwrap().code, 0);
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    assert_eq!(
+        (&ids(&world, "meminfo")[..3], ids(&world, "vmstat")),
+        (&[101, 773_700_002, 773_700_003][..], vec![5; 10])
+    );
+
+    let (cluster, status) = (read(EXAMPLE), world.joined_status());
+    let details = daemon_details(&cluster, &Relations::of(&cluster), &status, "sampler-3,l2-agg").unwrap();
+    let shown = details.iter().map(|own| own.about.iter().any(|line| line == "default component ID: 773700003"));
+    assert_eq!(Vec::from_iter(shown), [false, true]);
 }

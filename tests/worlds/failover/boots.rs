@@ -351,6 +351,61 @@ fn advertisers_that_boot_while_the_leader_lags_are_not_restarted() {
 }
 
 #[test]
+fn overloaded_maestro_restarts_no_advertiser_whose_connection_it_learns_of_late() {
+    for instances in [1, 3] {
+        let (mut world, nodes) = (started_advertising(instances), names("node", MACHINE.nodes));
+        nodes.iter().for_each(|node| world.kill(node));
+        world.run_for(30 * SECOND_US);
+        let begin_us = world.now_us();
+        let leader = (1..=instances).find(|instance| instances > 1 && world.role_of(*instance) == Some(Role::Leader));
+        let set_overloaded = |world: &mut World, is_overloaded| {
+            leader.inspect(|leader| world.switch_to(*leader));
+            world.deliver_event(Event::Overloaded(is_overloaded));
+        };
+        world.aggregator_delay_us = 8 * SECOND_US;
+        set_overloaded(&mut world, true);
+        nodes.iter().for_each(|node| world.restart(node));
+        world.run_for(20 * SECOND_US);
+        world.aggregator_delay_us = 0;
+        world.run_for(18 * SECOND_US);
+        set_overloaded(&mut world, false);
+        world.run_for(30 * SECOND_US);
+        assert_eq!(sent(&world, begin_us, Verb::AdvertiserStop), [].into(), "{instances} instances");
+        assert_eq!(world.samples_missing(begin_us + 10 * SECOND_US), [""; 0]);
+    }
+}
+
+#[test]
+fn rejected_advertiser_is_restarted_although_maestro_stays_overloaded() {
+    let (mut world, node) = (started_advertising(1), [name("node-1")]);
+    let begin_us = world.now_us();
+    world.deliver_event(Event::Overloaded(true));
+    world.inject(OFF, &node);
+    world.run_for(2 * SECOND_US);
+    world.revert(OFF, &node);
+    world.run_for(200 * SECOND_US);
+    assert_ne!(sent(&world, begin_us, Verb::AdvertiserStop), [].into());
+    assert_eq!(world.samples_missing(world.now_us() - 20 * SECOND_US), [""; 0]);
+}
+
+#[test]
+fn host_names_that_ldmsd_cuts_to_the_same_name_are_the_named_cause() {
+    let shape = Shape { nodes: 2, advertises: true, ..MACHINE };
+    for (host, is_cut) in
+        [("compute-node-in-the-east-hall-r01-n[1-2]", true), ("n[1-2]-compute-node-in-the-east-hall-r01", false)]
+    {
+        let yaml = shape.yaml().replace("hosts: 'node-[1-2]'", &format!("hosts: '{host}'"));
+        let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&yaml));
+        world.skip_convergence_check();
+        world.start_maestro();
+        world.run_for(90 * SECOND_US);
+        let status = world.joined_status();
+        let causes = Vec::from_iter(status.groups[0].uncollected.iter().map(|entry| &*entry.cause_key));
+        assert_eq!(causes, Vec::from_iter(is_cut.then_some("host_name_cut")));
+    }
+}
+
+#[test]
 fn nodes_that_failed_one_by_one_and_boot_together_share_their_temporary_updaters() {
     let (shape, nodes) = (Shape { interval_us: 10 * SECOND_US, ..MACHINE }, names("node", RACK));
     let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&shape.yaml()));

@@ -84,7 +84,8 @@ impl World {
 
     /// Reports that a connection attempt has timed out.
     pub(crate) fn agent_connect_times_out(&mut self, name: &Name) {
-        self.agent_reports(name, [Report::down(DownReason::Unreachable(String::from("connecting timed out").into()))]);
+        let cause = DownCause::ConnectTimeout { within: AgentSettings::default().reach_timeout };
+        self.agent_reports(name, [Report::down(DownReason::Unreachable(cause))]);
     }
 
     pub(crate) fn agent_handshake_times_out(&mut self, name: &Name) {
@@ -166,9 +167,10 @@ impl World {
             if event.ends_session() {
                 self.schedule_reconnect(name);
             }
-            if self.report_delay_us > 0 && self.group_of(name).is_none() {
+            let delay_us = if self.group_of(name).is_none() { self.report_delay_us } else { self.aggregator_delay_us };
+            if delay_us > 0 {
                 let event = controller::Event::Daemon { daemon: name.clone(), event };
-                self.at(self.now_us() + self.report_delay_us, SimEvent::LateReport(event));
+                self.at(self.now_us() + delay_us, SimEvent::LateReport(event));
             } else {
                 self.report(name.clone(), event);
             }

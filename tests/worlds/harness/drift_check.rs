@@ -431,7 +431,11 @@ pub(crate) fn misconfigured(config: &DaemonConfig, at: &InspectedDaemon<'_>) -> 
                     if wanted.plugin == "store_sos" {
                         given.clear();
                     }
-                    given.push(command.get(Attribute::String).unwrap_or_default());
+                    let options = command.get(Attribute::String).unwrap_or_default();
+                    // The default ID is no part of the configuration.
+                    given.push(
+                        wanted.default_id.map_or(options.to_owned(), |id| options.replace(&format!("}}+{id}"), "}")),
+                    );
                 }
                 _ => {}
             }

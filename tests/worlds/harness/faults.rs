@@ -162,6 +162,14 @@ impl World {
         self.history.record_momentary_fault(self.network.now_us, Some(sampler), FaultCategory::Impaired);
     }
 
+    /// Deletes the SOS containers on all hosts. Without that, every container counts as existing.
+    pub(crate) fn empty_sos_paths(&mut self) {
+        for host in self.hosts.values() {
+            let sos_containers = Some(Default::default());
+            self.network.set_conditions(host, Conditions { sos_containers, ..self.network.conditions(host) });
+        }
+    }
+
     /// Gives a sampler other metrics from its next start on. That is no fault, and excuses nothing.
     pub(crate) fn install(&mut self, sampler: &Name, image: NodeImage) {
         let host = self.host(sampler).to_owned();

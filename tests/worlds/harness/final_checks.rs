@@ -4,9 +4,12 @@
 //! A test first asserts its own claim, with its own deadline. It then ends its world with [`World::assert_converges`],
 //! [`World::end`] or [`World::skip_convergence_check`].
 
+use std::collections::BTreeSet;
+
 use maestro::ha::Role;
 use maestro::ldmsd::{Attribute, Numbering, Verb};
 use maestro::report::catalog::daemon_settings::CommandRejected;
+use maestro::report::catalog::storage::ContainerBypassed;
 use maestro::report::status::{DaemonState, Maestro, PeerStatus, Status, Verdict};
 use maestro::report::{Condition, Severity};
 use maestro::util::Name;
@@ -90,9 +93,24 @@ impl World {
         let is_expected_on_4_4 =
             self.numbering() == Numbering::V44 && !conditions.is_empty() && conditions.iter().all(is_expected);
         let is_complete = self.samples_missing(self.now_us() - CALM_US).is_empty();
-        if (verdict == Verdict::Ok || is_expected_on_4_4) != is_complete {
+        if (verdict == Verdict::Ok || is_expected_on_4_4 || self.only_warns_of_a_bypass()) != is_complete {
             self.violation(Rule::StatusStaysWrong, format!("operators are told: {sentence}"));
         }
+    }
+
+    /// Returns whether the status would be OK without a warning about a container that is in fact bypassed.
+    pub(crate) fn only_warns_of_a_bypass(&mut self) -> bool {
+        self.verdict().0 == Verdict::Warning
+            && self.conditions_beside_bystanders().iter().all(|condition| condition.code == ContainerBypassed::CODE)
+            && self.has_bypassed_container()
+    }
+
+    /// Returns whether a container has got no row lately, while one that is named after it has.
+    pub(crate) fn has_bypassed_container(&self) -> bool {
+        let since_us = self.now_us() - CALM_US - 3 * self.slowest_us();
+        let recent = self.network.rows.iter().filter(|row| row.sampled_us > since_us);
+        let used: BTreeSet<&str> = recent.map(|row| row.container.as_str()).collect();
+        used.iter().filter_map(|container| container.split_once('-')).any(|(configured, _)| !used.contains(configured))
     }
 
     /// Judges the cost of the whole run, and returns it with all failures so far.

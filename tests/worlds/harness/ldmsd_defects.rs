@@ -31,7 +31,7 @@ impl World {
     pub(super) fn judge_crashes(&mut self) {
         for (host, reason) in std::mem::take(&mut self.network.ended) {
             let daemon = self.hosts.iter().find(|(_, other)| **other == host).map(|(daemon, _)| daemon.clone());
-            if reason != FATAL_POLICY {
+            if reason != FATAL_POLICY && self.expected_crash != Some(reason) {
                 self.violation(Rule::DaemonCrashed, format!("the daemon on {host} has died: {reason}"));
             }
             if let Some(daemon) = daemon {

@@ -123,6 +123,10 @@ pub(crate) struct World {
     pub(crate) missing_service: Option<HostService>,
     /// How long the report of a sampler waits for the controller.
     pub(crate) report_delay_us: u64,
+    /// The same for the reports of aggregators.
+    pub(crate) aggregator_delay_us: u64,
+    /// The simulator's reason for a crash that the scenario provokes, and that maestro cannot avoid.
+    pub(crate) expected_crash: Option<&'static str>,
     /// How long a report waits for further ones. With 0, the controller steps after each report.
     batch_us: u64,
     /// The waiting reports, by instance.
@@ -280,6 +284,8 @@ impl World {
             costs: Costs::new(),
             missing_service: None,
             report_delay_us: 0,
+            aggregator_delay_us: 0,
+            expected_crash: None,
             batch_us: 0,
             inboxes: BTreeMap::new(),
             clock_error_us: 0,

@@ -2,7 +2,7 @@
 
 use maestro::dry_run::impact::{Consequence, Loss, predict_changes};
 use maestro::ldmsd::Verb;
-use maestro::report::catalog::storage::{RowsUnidentified, SchemaMismatch, StoreColumnsChanged, StoreLocked};
+use maestro::report::catalog::storage::{ContainerBypassed, RowsUnidentified, StoreColumnsChanged, StoreLocked};
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
@@ -46,7 +46,10 @@ fn changed_metrics_are_critical_on_a_paused_store_and_then_get_a_container_for_g
         world.restart(&name("top"));
         world.start_maestro();
         world.run_for(40 * SECOND_US);
-        assert_eq!((problems(&world), current_container(&world)), (vec![], derived));
+        assert_eq!(
+            (problems(&world), current_container(&world)),
+            (vec![problem(ContainerBypassed::CODE, "memory", "")], derived)
+        );
 
         world.configure(read(&sos("")));
         world.run_for(30 * SECOND_US);
@@ -121,7 +124,7 @@ fn aggregator_that_hangs_after_storing_for_long_is_not_suspected() {
 #[test]
 fn nodes_with_one_component_id_are_a_warning_that_leaves_the_result_ok() {
     use_variants(&[Variant::Sets]);
-    let mut world = running_world(LdmsVersion::V45, &sos("").replace(", component_id: '[1-6]'", ""));
+    let mut world = running_world(LdmsVersion::V45, &sos("").replace("'[1-6]' }", "7 }"));
     assert_eq!(problems(&world), [problem(RowsUnidentified::CODE, "", "")]);
     assert_eq!(world.verdict().0, Verdict::Ok);
     world.assert_converges();
@@ -141,31 +144,32 @@ plugins:
 stores: { all: { daemons: top, plugin: store_sos, container: c, schema: vmstat } }
 ";
 
+/// Returns the container of each plugin's latest rows, with the digits of a derived one removed.
+fn containers_of_plugins(world: &World) -> [String; 2] {
+    ["vmstat", "procstat"].map(|plugin| {
+        let row = world.network.rows.iter().rfind(|row| row.instance == format!("node-2/{plugin}")).unwrap();
+        assert!(row.sampled_us > world.now_us() - 3 * SECOND_US, "{plugin}");
+        row.container.split_inclusive('-').next().unwrap().to_owned()
+    })
+}
+
 #[test]
-fn two_plugins_under_one_schema_are_reported_for_advertisers() {
+fn plugin_with_the_name_of_a_shared_schema_gets_the_configured_container() {
     use_variants(&[Variant::Sets]);
-    let mut world = running_world(LdmsVersion::V45, SHARED_SCHEMA);
-    assert_eq!(problems(&world), [problem(SchemaMismatch::CODE, "all on top", "node-[1-2]")]);
-    assert_eq!(world.verdict().0, Verdict::Critical);
+    let mut world = running_world(LdmsVersion::V45, &SHARED_SCHEMA.replace("store_sos", "store_csv"));
+    assert_eq!((containers_of_plugins(&world), problems(&world)), (["c", "c-"].map(str::to_owned), vec![]));
+    let shown = world.status().groups[0].aggregators[0].containers[0].to_string();
+    assert!(shown.ends_with("(plugin procstat; plugin vmstat has the configured container)"), "{shown}");
     world.skip_convergence_check();
 }
 
 #[test]
-fn container_keeps_the_columns_of_the_sets_that_were_stored_while_others_were_refused() {
+fn container_keeps_the_other_plugin_of_a_shared_schema_if_that_came_first() {
     use_variants(&[Variant::Sets]);
-    let (mut world, top) = (running_world(LdmsVersion::V45, SHARED_SCHEMA), name("top"));
-    let stored = world.network.rows.last().unwrap().instance.clone();
-    let yaml = if stored.ends_with("procstat") {
-        SHARED_SCHEMA.replace("config: { schema: vmstat }", "config: { schema: other }")
-    } else {
-        SHARED_SCHEMA.replace("vmstat: { interval: 1s", "vmstat: { config: { schema: other }, interval: 1s")
-    };
+    let yaml = SHARED_SCHEMA.replace("store_sos", "store_csv");
+    let mut world = running_world(LdmsVersion::V45, &yaml.replace("[ vmstat, procstat ]", "[ procstat ]"));
     world.configure(read(&yaml));
     world.run_for(30 * SECOND_US);
-    world.kill(&top);
-    world.restart(&top);
-    world.run_for(40 * SECOND_US);
-    assert_eq!(problems(&world), []);
-    assert!(current_container(&world).starts_with("c-"));
+    assert_eq!(containers_of_plugins(&world), ["c-", "c"]);
     world.skip_convergence_check();
 }

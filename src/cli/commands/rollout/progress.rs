@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::config::model::Cluster;
 use crate::report::catalog::collection::ProducersNotCollected;
 use crate::report::catalog::daemons::SamplerDown;
+use crate::report::catalog::storage::ContainerBypassed;
 use crate::report::status::{Group, Status, Uncollected};
 use crate::report::{Condition, ConditionId, Severity};
 use crate::util::{Name, NameSet};
@@ -86,7 +87,8 @@ impl<'s> Progress<'s> {
 }
 
 fn is_new_problem(condition: &Condition, before: &Snapshot, now: &Snapshot) -> bool {
-    if condition.is_harmless || condition.needs_restart {
+    // A bypassed container loses no row, and a rollback would not bring its rows back.
+    if condition.is_harmless || condition.needs_restart || condition.code == ContainerBypassed::CODE {
         return false;
     }
     let earlier = before.conditions.get(&condition.id());

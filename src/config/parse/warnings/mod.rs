@@ -12,6 +12,7 @@ mod instances;
 mod offsets;
 pub(super) mod pairing;
 mod placement;
+mod reconnect;
 mod set_names;
 pub(super) mod spelling;
 mod stores;
@@ -42,6 +43,7 @@ pub(super) fn check(cluster: &Cluster, report: &Report) {
     unstored::check(cluster, &relations, &data, report);
     let resolved = Arc::new(cluster.clone()).resolved_for_daemons();
     updaters::check_push(&resolved, &relations, report);
+    reconnect::check(&resolved, report);
     hints::check(&resolved, &relations, report);
     placement::check(&resolved, &relations, report);
     if !has_useless_updater {

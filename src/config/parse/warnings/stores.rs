@@ -142,7 +142,8 @@ impl PolicyCheck<'_> {
         }
     }
 
-    /// Warns if several aggregators write to the same file, because they share a host or a file system.
+    /// Warns if several aggregators write to the same file, because they share a host or a file system. Notes
+    /// any other common `path`, which may be on a shared file system too.
     fn check_shared_files(&self) {
         if !self.has(PluginProperty::NeedsOwnFiles) {
             return;
@@ -153,17 +154,24 @@ impl PolicyCheck<'_> {
             path.has_variable() || self.policy.container.as_ref().is_some_and(|name| name.has_variable());
         let daemons = self.group.aggregators.iter().filter_map(|name| self.cluster.daemons.get(name));
         let shares_host = daemons.map(machine_of).collect::<BTreeSet<_>>().len() < count;
-        let shares_file_system = count > 1 && SHARED_MOUNT_POINTS.iter().any(|directory| path.starts_with(directory));
-        if (shares_host || shares_file_system) && !has_variable {
-            self.warn(
-                format!(
-                    "the aggregators of group `{}` write to the same file under `{path}`, which corrupts the data",
-                    self.group_name
-                ),
-                format!(
-                    "give each aggregator its own directory. Write `path: {path}/${{STORE}}`, and add \
-                     `environment: {{ STORE: \"store-[1-{count}]\" }}` to the aggregators' daemon entry"
-                ),
+        let shares_file_system = SHARED_MOUNT_POINTS.iter().any(|directory| path.starts_with(directory));
+        if count == 1 || has_variable {
+            return;
+        }
+        let help = format!(
+            "give each aggregator its own directory. Write `path: {path}/${{STORE}}`, and add \
+             `environment: {{ STORE: \"store-[1-{count}]\" }}` to the aggregators' daemon entry"
+        );
+        let writers = format!("the aggregators of group `{}` write to the same file under `{path}`", self.group_name);
+        // One note serves all policies of the group that have this plugin.
+        let first = self.group.stores.values().find(|other| other.plugin == self.policy.plugin);
+        if shares_host || shares_file_system {
+            self.warn(format!("{writers}, which corrupts the data"), help);
+        } else if self.report.is_for_check && first.is_some_and(|first| first.name == self.policy.name) {
+            self.report.note_at(
+                &self.part(),
+                format!("if their hosts share that directory, {writers}, which corrupts the data"),
+                help,
             );
         }
     }
@@ -207,15 +215,23 @@ impl PolicyCheck<'_> {
             Some(None) => ", unless the decomposition has a `producer` column",
             Some(Some(false)) | None => "",
         };
+        let is_unmanaged = |name| self.cluster.daemons.get(name).is_some_and(|own| own.control_endpoint().is_none());
+        let generated = if samplers.iter().any(is_unmanaged) {
+            ". A daemon without `maestro_comm` has a default ID only if it starts from a generated file"
+        } else {
+            ""
+        };
         self.warn(
             format!(
                 "`{}` share a `component_id`, so the rows of store `{}` will not identify their node{exception}",
                 samplers.excerpt(),
                 self.policy.name
             ),
-            "add a range such as `component_id: \"[1-4]\"` to the sampler plugin's `config`, with one number per node \
-             and no number twice in the cluster. If each ldmsd has the number in its environment, write \
-             `component_id: ${LDMS_COMPONENT_ID}`",
+            format!(
+                "give each of these nodes a number that no other node has: add `environment: {{ LDMS_COMPONENT_ID: \
+                 \"[1-4]\" }}` to their `daemons` entry, and remove any `component_id` from the sampler plugin. If each \
+                 ldmsd has the number in its own environment, write `component_id: ${{LDMS_COMPONENT_ID}}`{generated}"
+            ),
         );
     }
 
@@ -237,8 +253,13 @@ impl PolicyCheck<'_> {
                 add_decomposition(),
             );
         } else if let [first, second, ..] = self.data.libraries_of(schema)[..] {
+            let result = if self.policy.follows_lists(self.plugin.library()) && self.policy.metrics.is_empty() {
+                "only one is stored in the configured container"
+            } else {
+                "the data of only one is stored"
+            };
             self.warn(
-                format!("`{first}` and `{second}` both produce schema `{schema}`, so the data of only one is stored"),
+                format!("`{first}` and `{second}` both produce schema `{schema}`, so {result}"),
                 format!("give each plugin its own `schema`, and add a store for each schema{new_container}"),
             );
         } else if self.data.differs(schema) && !self.policy.follows_lists(self.plugin.library()) {

@@ -6,6 +6,7 @@
 //! A policy is kept if it is known to be bound to its list, or if no other list exists. Otherwise it is removed, and
 //! added again with a binding. Without a recorded owner, a running policy is left alone until its list is known.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::offers::Offers;
@@ -41,6 +42,10 @@ pub(super) struct Family<'a> {
     pub(super) schema: &'a str,
     /// The owner on another member of the group.
     pub(super) owner_elsewhere: Option<u64>,
+    /// The lists of the plugins that have borrowed the schema's name. `None` if no sampler runs its namesake beside them.
+    pub(super) borrowers: Option<BTreeSet<u64>>,
+    /// Counts the sets with a list in the whole cluster.
+    pub(super) count: &'a dyn Fn(u64) -> usize,
     pub(super) members: BTreeMap<Place, Member<'a>>,
     /// The shapes on the samplers that are running, whichever aggregator they reach.
     pub(super) live: Vec<Shape>,
@@ -57,6 +62,8 @@ pub(super) struct Family<'a> {
 pub(super) struct Member<'a> {
     pub(super) found: &'a ObservedPolicy,
     pub(super) is_as_desired: bool,
+    /// Whether it writes to the container of its place. After an edit, it may still have the previous one.
+    pub(super) is_in_place: bool,
     /// Whether maestro has created the policy, which then reports the metrics of a recent set.
     pub(super) is_own: bool,
 }
@@ -68,6 +75,15 @@ pub(super) enum Step {
     Run(Option<u64>),
     /// The policy must be bound to this list.
     Bind(u64),
+}
+
+impl Step {
+    pub(super) fn list(self) -> Option<u64> {
+        match self {
+            Step::Run(digest) => digest,
+            Step::Bind(digest) => Some(digest),
+        }
+    }
 }
 
 impl Family<'_> {
@@ -91,15 +107,22 @@ impl Family<'_> {
         let mut steps = BTreeMap::new();
         let mut lists: Vec<u64> = bound.values().copied().filter(|digest| !digests.contains(digest)).collect();
         lists.extend(&digests);
-        // The limit never takes the policy from a list that has one.
-        lists.sort_by_key(|digest| !bound.values().any(|own| own == digest));
+        // The limit spares the owner, and never takes the policy from a list that has one.
+        let is_spared = |digest: u64| owner == Some(digest) || bound.values().any(|own| *own == digest);
+        lists.sort_by_cached_key(|digest| (!is_spared(*digest), Reverse(self.size(*digest))));
+        let mut taken = 0;
         for digest in lists {
             let place = self.place_of(digest, owner, records);
-            let is_full = steps.len() >= MAX_LISTS || steps.contains_key(&place);
-            if !is_full && let Some(step) = self.step(place, digest, bound.get(&place).copied(), &digests) {
+            if steps.contains_key(&place) || (taken >= MAX_LISTS && !is_spared(digest)) {
+                continue;
+            }
+            if let Some(step) = self.step(place, digest, bound.get(&place).copied(), &digests) {
                 self.record_table(place, digest, owner, records);
                 steps.insert(place, step);
             }
+            // After a restart, the sets of a list that has been stored here may arrive last.
+            taken +=
+                usize::from(steps.contains_key(&place) || records.columns.get(&self.table_of(place)) == Some(&digest));
         }
         for (place, member) in self.members.iter().filter(|(_, member)| member.is_as_desired) {
             let stays = match bound.get(place) {
@@ -126,7 +149,8 @@ impl Family<'_> {
         let mut steps: BTreeMap<Place, Step> = kept
             .map(|(place, member)| (*place, Step::Run(records.first_digests.get(&member.found.name).copied())))
             .collect();
-        if self.members.is_empty() && !(self.keeps_owner && self.has_derived_table(records)) {
+        if self.members.is_empty() && self.borrowers.is_none() && !(self.keeps_owner && self.has_derived_table(records))
+        {
             steps.insert(None, Step::Run(None));
         }
         steps
@@ -140,7 +164,12 @@ impl Family<'_> {
         self.shapes().map(|shape| shape.digest).chain(self.sought.iter().copied()).filter(has_selection).collect()
     }
 
-    fn shapes(&self) -> impl Iterator<Item = Shape> {
+    /// Returns the number of sets with a list.
+    fn size(&self, digest: u64) -> usize {
+        self.offers.lists.get(&digest).map_or_else(|| (self.count)(digest), |list| list.sets.len())
+    }
+
+    pub(super) fn shapes(&self) -> impl Iterator<Item = Shape> {
         self.live.iter().chain(self.offers.lists.values().flat_map(|list| &list.shapes)).copied()
     }
 
@@ -236,9 +265,12 @@ impl Family<'_> {
     /// Chooses the owner of a container without rows. The only list becomes the owner once the policy has met it.
     fn choose_owner(&self, digests: &BTreeSet<u64>, records: &mut Records<'_>) -> Option<u64> {
         let had_table = |digest| records.columns.contains_key(&self.table_of(Some(Suffix::new(digest, false))));
-        let is_derived = |digest: u64| self.has_derived_policy(digest) || (self.keeps_owner && had_table(digest));
-        let is_new = self.keeps_owner && !self.members.get(&None).is_some_and(Member::may_have_stored);
-        let elsewhere = self.owner_elsewhere.filter(|_| is_new);
+        let is_unused = !self.members.get(&None).is_some_and(Member::may_have_stored);
+        let gives_way = |digest| is_unused && self.borrowers.as_ref().is_some_and(|lists| lists.contains(&digest));
+        let is_derived = |digest: u64| {
+            gives_way(digest) || self.has_derived_policy(digest) || (self.keeps_owner && had_table(digest))
+        };
+        let elsewhere = self.owner_elsewhere.filter(|_| self.keeps_owner && is_unused);
         if let (None, [only]) = (elsewhere, Vec::from_iter(digests).as_slice()) {
             return (!is_derived(**only)).then_some(**only);
         }
@@ -252,7 +284,9 @@ impl Family<'_> {
     }
 
     fn has_derived_policy(&self, digest: u64) -> bool {
-        self.members.keys().flatten().any(|suffix| suffix.is_for(digest))
+        self.members
+            .iter()
+            .any(|(place, member)| member.is_in_place && place.is_some_and(|suffix| suffix.is_for(digest)))
     }
 
     fn place_of(&self, digest: u64, owner: Option<u64>, records: &Records<'_>) -> Place {
@@ -260,7 +294,8 @@ impl Family<'_> {
         let packed = Some(Suffix::new(digest, true));
         let mut sizes = self.row_sizes(digest);
         sizes.extend(self.recorded_size(plain, digest, records));
-        let was_packed = self.members.contains_key(&packed) || records.columns.contains_key(&self.table_of(packed));
+        let was_packed = self.members.get(&packed).is_some_and(|member| member.is_in_place)
+            || records.columns.contains_key(&self.table_of(packed));
         if self.may_pack && (was_packed || sizes.len() > 1) { packed } else { plain }
     }
 
@@ -296,7 +331,7 @@ impl Family<'_> {
         }
     }
 
-    fn table_of(&self, place: Place) -> String {
+    pub(super) fn table_of(&self, place: Place) -> String {
         let Family { container, schema, .. } = *self;
         format!("{container}{}/{schema}", place.map(|suffix| suffix.to_string()).unwrap_or_default())
     }

@@ -11,8 +11,7 @@ use super::steps::Unbound;
 use super::{Bindings, DerivedPolicy, Followed};
 use crate::config::model::PolicyFilter;
 use crate::controller::facts::metric_lists::Shape;
-use crate::controller::instances::report_table::ReportTable;
-use crate::desired::{Binding, IndexedCluster, PolicyWanted, derived_from, has_desired_attributes};
+use crate::desired::{Binding, PolicyWanted, derived_from, has_desired_attributes};
 use crate::ldmsd::observation::ObservedProducerSet;
 use crate::ldmsd::{PluginLibrary, PluginProperty, csv_options};
 use crate::util::Name;
@@ -73,6 +72,7 @@ impl<'a> Round<'a> {
         let is_uniform = !self.site.has_unmanaged_sources()
             && sought.is_empty()
             && members.keys().all(Option::is_none)
+            && !self.may_open(configured, &live, &table)
             && is_as_recorded(&live, name, &table, &self.records);
         let offers = if is_uniform { Offers::default() } else { self.offers_for(configured, schema, offered()) };
 
@@ -98,6 +98,8 @@ impl<'a> Round<'a> {
             container: table.strip_suffix(&format!("/{schema}")).unwrap_or(&table),
             schema,
             owner_elsewhere: self.lists.owners_elsewhere.get(name).copied(),
+            borrowers: self.borrowers(schema, &offers),
+            count: &|digest| reports.lists().count(schema, digest),
             members,
             live,
             offers: &offers,
@@ -105,11 +107,19 @@ impl<'a> Round<'a> {
             sought,
             names: self.lists.names,
         };
-        let is_sound = has_one_plugin(self.site, reports, schema);
-        let steps = if is_sound { family.plan(&mut self.records) } else { family.unchanged(&self.records) };
-        let followed = Followed { can_bind: is_sound && self.mode == Mode::Acting, ..Followed::default() };
+        let hazards = self.hazards(configured, &family);
+        let mut steps = family.plan(&mut self.records);
+        steps.retain(|place, _| {
+            place.is_none_or(|suffix| !self.config.crashing_policies.contains(&suffix.append_to(name)))
+        });
+        self.hold_hazards(configured, &family, &hazards, &mut steps);
+        let has_sets = |step: &Step| {
+            step.list().is_none_or(|digest| offers.lists.contains_key(&digest) || offers.unknown().next().is_some())
+        };
+        let is_bypassed = !is_uniform && !steps.get(&None).is_some_and(has_sets);
+        let followed = Followed { is_bypassed, can_bind: self.mode == Mode::Acting, ..Followed::default() };
         let unbound = self.apply(configured, &family, &steps, followed);
-        if is_sound && !is_uniform {
+        if !is_uniform {
             self.await_sets(&family, &steps, &table);
         }
         unbound
@@ -125,12 +135,14 @@ impl<'a> Round<'a> {
             // A preview shows the result of all steps, in which an outdated policy has changed and is not gone.
             let is_as_desired = self.mode == Mode::Preview
                 || has_desired_attributes(self.config, &wanted, found, observed, last_applied);
-            (place, Member { found, is_as_desired, is_own: self.known.contains(&found.name) })
+            let is_in_place =
+                is_as_desired || found.container == wanted.policy.container.map(|own| self.config.expand(&own));
+            (place, Member { found, is_as_desired, is_in_place, is_own: self.known.contains(&found.name) })
         });
         members.collect()
     }
 
-    fn policy_at(&self, configured: &PolicyWanted, place: Place) -> PolicyWanted {
+    pub(super) fn policy_at(&self, configured: &PolicyWanted, place: Place) -> PolicyWanted {
         place.map_or_else(|| configured.clone(), |suffix| self.config.derive_policy(configured, suffix))
     }
 
@@ -154,6 +166,7 @@ impl<'a> Round<'a> {
         mut followed: Followed,
     ) -> Vec<Name> {
         let (origin, offers) = (&configured.policy.name, family.offers);
+        let owner = steps.get(&None).and_then(|step| step.list());
         let mut unbound = Vec::new();
         self.config.policies.remove(origin);
         for (&place, &step) in steps {
@@ -179,6 +192,9 @@ impl<'a> Round<'a> {
                         let sets =
                             digest.and_then(|digest| offers.lists.get(&digest)).into_iter().flat_map(|list| &list.sets);
                         let derived = DerivedPolicy {
+                            plugins: digest
+                                .zip(owner)
+                                .and_then(|(own, owner)| self.rival_plugins(family.schema, own, owner)),
                             container: found.container.clone().unwrap_or_default(),
                             is_packed: suffix.is_packed,
                             sets: sets.map(|set| (*set).to_owned()).collect(),
@@ -217,14 +233,4 @@ fn is_as_recorded(live: &[Shape], policy: &Name, table: &str, records: &Records<
             && fits(records.columns.get(table), Some(shape.digest))
             && fits(records.row_bytes.get(table), shape.row_bytes)
     })
-}
-
-/// Returns whether the sets of a schema come from one library. Several under one schema are a mistake in the file.
-fn has_one_plugin(site: &IndexedCluster, reports: &ReportTable, schema: &str) -> bool {
-    let library_of = |instance: &Name| {
-        let plugin =
-            site.cluster.plugins.values().find(|plugin| plugin.instance == *instance || plugin.plugin == **instance);
-        plugin.map(|plugin| &plugin.plugin)
-    };
-    reports.lists().plugins(schema).filter_map(library_of).collect::<BTreeSet<_>>().len() <= 1
 }

@@ -42,6 +42,8 @@ pub(in crate::controller) struct UnreportedSet {
 #[derive(Debug, Default)]
 pub(super) struct Awaited {
     pub(super) producers: BTreeSet<Name>,
+    /// The sets whose next sample opens a container.
+    pub(super) samples: Vec<String>,
     /// A policy has yet to report the metrics of its first set.
     pub(super) policies: bool,
     /// Only the aggregator's directory shows the lists of some ready sets.
@@ -131,9 +133,9 @@ impl Queries {
         follows_changes: bool,
         now: MonoTime,
     ) -> (Option<Scope>, Option<MonoTime>) {
-        let Awaited { producers, policies, .. } = &self.awaited;
+        let Awaited { producers, policies, samples, .. } = &self.awaited;
         let listing_at = self.next_listing_at(observed, now);
-        if producers.is_empty() && !policies && listing_at.is_none_or(|time| now < time) {
+        if producers.is_empty() && samples.is_empty() && !policies && listing_at.is_none_or(|time| now < time) {
             return (None, listing_at);
         }
         let found = producers.iter().filter_map(|name| observed.producers.get(name));
@@ -154,7 +156,8 @@ impl Queries {
         if copies {
             self.listed_at = Some(now);
         }
-        (Some(Scope { policies: true, copies, ..scope_of_producers(producers.clone(), observed) }), Some(now + pause))
+        let of_producers = scope_of_producers(producers.clone(), observed);
+        (Some(Scope { policies: true, copies, samples: samples.clone(), ..of_producers }), Some(now + pause))
     }
 
     fn next_listing_at(&self, observed: &Observation, now: MonoTime) -> Option<MonoTime> {

@@ -1,8 +1,9 @@
 //! The state on which the decisions about lists of metrics work, during one reconciliation of a storing aggregator.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::containers::Records;
+use super::opening::Opening;
 use super::{Bindings, ListContext};
 use crate::config::model::AggregatorGroup;
 use crate::controller::daemon::ReconcileOutcome;
@@ -37,6 +38,8 @@ pub(super) struct Round<'a> {
 
     /// The producers whose boosts must wait.
     pub(super) held: BTreeSet<Name>,
+    /// Those of the previous reconciliation. One that is still needed returns to `bindings`.
+    pub(super) openings: BTreeMap<String, Opening>,
     pub(super) records: Records<'a>,
     pub(super) bindings: &'a mut Bindings,
     pub(super) reconnections: &'a mut Reconnections,

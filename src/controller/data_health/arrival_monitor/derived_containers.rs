@@ -3,9 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::comparison::ArrivedSets;
+use crate::config::model::{AggregatorGroup, StoragePolicy};
+use crate::controller::facts::finding::Finding;
 use crate::controller::state::ClusterState;
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::daemons::ContainerDerived;
+use crate::report::catalog::storage::ContainerBypassed;
 use crate::report::status::DerivedContainer;
 use crate::util::Name;
 
@@ -29,6 +32,8 @@ pub(super) fn find(
                         schema: configured.schema.clone().unwrap_or_default(),
                         container: derived.container.clone(),
                         packs_arrays: derived.is_packed,
+                        plugin: derived.plugins.clone().map(|(own, _)| own),
+                        configured_plugin: derived.plugins.clone().map(|(_, other)| other),
                         nodes: derived
                             .sets
                             .iter()
@@ -53,4 +58,27 @@ pub(super) fn find(
         }
     }
     all
+}
+
+/// Returns a finding for each policy of a group whose rows go only to derived containers, on all members.
+pub(super) fn bypassed(state: &ClusterState, group: &AggregatorGroup) -> Vec<Finding> {
+    let finding = |policy: &StoragePolicy| {
+        let members = group.aggregators.iter().filter_map(|name| state.daemons.get(name).filter(|own| own.is_up()));
+        let followed: Vec<_> = members.filter_map(|daemon| daemon.bindings()?.followed().get(&policy.name)).collect();
+        let used = || followed.iter().flat_map(|own| own.derived.values()).filter(|own| !own.sets.is_empty());
+        if !policy.metrics.is_empty() || used().next().is_none() || !followed.iter().all(|own| own.is_bypassed) {
+            return None;
+        }
+        let (name, container) = (policy.name.clone(), policy.container.clone()?);
+        let packs_arrays = used().any(|own| own.is_packed);
+        let finding = Finding::new(move |all| ContainerBypassed {
+            groups: all.places,
+            policy: name.clone(),
+            container: container.clone(),
+            derived: all.objects,
+            packs_arrays,
+        });
+        Some(finding.with_objects(used().map(|own| Name::from(own.container.as_str())).collect()))
+    };
+    group.stores.values().filter_map(finding).collect()
 }

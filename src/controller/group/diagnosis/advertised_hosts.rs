@@ -6,17 +6,25 @@ use crate::config::model::{Daemon, Producer};
 use crate::controller::group::identification::endpoint_aliases;
 use crate::util::{Name, address};
 
+/// ldmsd cuts the name `HOST:PORT` of an advertised producer to this many bytes.
+const MAX_NAME_BYTES: usize = 31;
+
 /// The host names under which daemons have advertised themselves, each with its daemon.
 #[derive(Default)]
 pub(super) struct AdvertisedHosts<'p> {
     by_lowercase_name: HashMap<String, (&'p Name, &'p str)>,
     localhost: Option<(&'p Name, &'p str)>,
+    /// The producers whose names may have been cut, by lowercase name.
+    cut: HashMap<String, &'p Producer>,
 }
 
 impl<'p> AdvertisedHosts<'p> {
     pub(super) fn of(advertised: impl Iterator<Item = &'p Producer>) -> AdvertisedHosts<'p> {
         let mut hosts = AdvertisedHosts::default();
         for producer in advertised {
+            if producer.name.len() == MAX_NAME_BYTES {
+                hosts.cut.insert(producer.name.to_ascii_lowercase(), producer);
+            }
             let Some((host, _)) = producer.name.rsplit_once(':') else { continue };
             hosts.by_lowercase_name.entry(host.to_ascii_lowercase()).or_insert((&producer.daemon, host));
             if address::is_localhost(host) {
@@ -30,6 +38,11 @@ impl<'p> AdvertisedHosts<'p> {
     /// with that host name. An aggregator rejects the second advertiser of a name.
     pub(super) fn find_conflict(&self, daemon: &Daemon) -> Option<(&'p Name, &'p str)> {
         endpoint_aliases(daemon).find_map(|alias| self.by_lowercase_name.get(&alias).copied()).or(self.localhost)
+    }
+
+    /// Returns the producer of another daemon whose name equals that of `daemon` once both are cut.
+    pub(super) fn find_cut(&self, daemon: &Daemon) -> Option<&'p Producer> {
+        endpoint_aliases(daemon).find_map(|alias| self.cut.get(alias.get(..MAX_NAME_BYTES)?).copied())
     }
 }
 

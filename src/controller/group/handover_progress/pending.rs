@@ -193,7 +193,11 @@ impl PendingHandover<'_> {
             if now.mono < self.deadline() && self.has_silent_successor() {
                 return Step::wait(Hold::NewOwner, now.mono + TICK_MARGIN);
             }
-            if now.mono < self.deadline() && successors.iter().any(|(_, owner)| self.would_fetch_early(owner)) {
+            if now.mono < self.deadline()
+                && successors
+                    .iter()
+                    .any(|(_, owner)| context.would_fetch_early(&self.key.from, &self.key.producer, owner))
+            {
                 return Step::wait(Hold::FirstFetch, self.deadline());
             }
         }
@@ -275,18 +279,6 @@ impl PendingHandover<'_> {
         groups
             .filter_map(|name| context.site.cluster.groups.get(name))
             .any(|group| group.aggregators.iter().all(was_silent))
-    }
-
-    /// Returns whether a boost downstream of a new owner would fetch the moving sets before their missed tick, and so
-    /// store a sample twice. At short intervals, no move is that exact.
-    fn would_fetch_early(&self, owner: &Name) -> bool {
-        let (context, now) = (self.context, self.context.now.mono);
-        let sets: Vec<&str> = self.sets_on(&self.key.from, &self.key.producer).map(|set| &*set.instance).collect();
-        let fetches = |hop: &Hop<'_>| {
-            context.views.boosts(hop.aggregator).is_some_and(|boosts| boosts.fetches_any(hop.producer, &sets, now))
-        };
-        context.schedule.all_ticked_after(context.name) > MAX_FAST_INTERVAL
-            && downstream::walk(context.site, owner, Edges::Configured, |_| true).iter().any(fetches)
     }
 
     /// Returns when to check again, if the previous owner or an aggregator downstream of it may be behind with a tick.

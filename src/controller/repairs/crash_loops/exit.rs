@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::CRASH_WINDOW;
-use crate::config::model::Ticks;
+use crate::config::model::{StoragePolicy, Ticks};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::Reconciler;
 use crate::controller::facts::workload::{move_work, tick_work};
@@ -32,6 +32,8 @@ pub(super) struct Exit {
     pub(super) at: MonoTime,
     /// The running policies that had yet to survive their first samples.
     pub(super) untried: Vec<Name>,
+    /// The other running policies.
+    pub(super) survivors: Vec<Name>,
     pub(super) timing: Timing,
 }
 
@@ -64,7 +66,9 @@ impl Exit {
             Some(started_at) if at <= started_at + CRASH_WINDOW => closest().min(Timing::AfterFetch),
             Some(_) => closest(),
         };
-        Exit { at, untried, timing }
+        let running = state.daemons.observed(daemon).into_iter().flat_map(|observed| observed.policies.values());
+        let survivors = running.filter(|found| collects && found.running && !untried.contains(&found.name));
+        Exit { at, survivors: survivors.map(|found| found.name.clone()).collect(), untried, timing }
     }
 }
 
@@ -156,5 +160,10 @@ pub(super) fn trial_end(state: &ClusterState, daemon: &Name, starts: &PolicyStar
 }
 
 pub(super) fn schema_of<'s>(state: &'s ClusterState, daemon: &Name, policy: &Name) -> Option<&'s str> {
-    state.site.group_of(daemon)?.stores.get(policy)?.schema.as_deref()
+    configured(state, daemon, policy)?.schema.as_deref()
+}
+
+/// Returns the configured policy that a policy of a daemon is, or is derived from.
+pub(super) fn configured<'s>(state: &'s ClusterState, daemon: &Name, policy: &Name) -> Option<&'s StoragePolicy> {
+    state.site.group_of(daemon)?.stores.get(&state.site.configured_policy(daemon, policy))
 }

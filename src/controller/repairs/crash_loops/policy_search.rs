@@ -1,7 +1,7 @@
 //! Finds the storage policy that crashes a daemon by running half of the suspects at a time, and keeps it off for a
 //! while.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::report::catalog::storage::{SuspectedPolicies, Suspicion, Withholding};
@@ -10,6 +10,9 @@ use crate::util::{ExponentialBackoff, MonoTime, Name};
 /// Each new attempt of a fatal policy costs a crash.
 const RETRY_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(60), max: Duration::from_secs(3_600) };
+/// The crash for a derived container costs the rows of all other nodes too, and only an operator can end it.
+const NEW_CONTAINER_BACKOFF: ExponentialBackoff =
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_mins(15), max: Duration::from_hours(4) };
 /// A trial that gets no samples, for example because other aggregators have all producers, proves nothing.
 /// After this time, it ends the search.
 const MAX_EMPTY_TRIAL: Duration = Duration::from_secs(300);
@@ -25,6 +28,8 @@ pub(super) struct PolicySearch {
     waiting: Vec<Name>,
     /// The policies that have been withheld, and have not survived a trial since.
     unproven: BTreeMap<Name, Unproven>,
+    /// The derived policies that are suspected because ldmsd may lack the right to create their containers.
+    pub(super) new_containers: BTreeSet<Name>,
 }
 
 #[derive(Debug, Default)]
@@ -94,10 +99,21 @@ impl PolicySearch {
         }
     }
 
+    /// Ends the suspicion of the new containers, after a crash that they had no part in. Returns their policies.
+    pub(super) fn release_new_containers(&mut self, now: MonoTime) -> Vec<Name> {
+        let released = std::mem::take(&mut self.new_containers);
+        self.unproven.retain(|policy, _| !released.contains(policy));
+        if self.on_trial.iter().chain(&self.waiting).any(|policy| released.contains(policy)) {
+            self.try_half(Vec::new(), now);
+        }
+        released.into_iter().collect()
+    }
+
     /// Returns the state as of the last [`PolicySearch::advance`].
     pub(super) fn suspected(&self, now: MonoTime) -> SuspectedPolicies {
         let suspicion = |policy: &Name, entry: &Unproven| Suspicion {
             withholding: if entry.was_disabled { Withholding::Disabled } else { Withholding::AwaitsTrial },
+            has_new_container: self.new_containers.contains(policy),
             is_on_trial: now >= entry.withheld_until && !self.waiting.contains(policy),
         };
         self.unproven.iter().map(|(policy, entry)| (policy.clone(), suspicion(policy, entry))).collect()
@@ -126,9 +142,10 @@ impl PolicySearch {
     }
 
     fn disable(&mut self, policy: Name, now: MonoTime) {
+        let backoff = if self.new_containers.contains(&policy) { NEW_CONTAINER_BACKOFF } else { RETRY_BACKOFF };
         let culprit = self.unproven.entry(policy).or_default();
         culprit.was_disabled = true;
         culprit.crashes += 1;
-        culprit.withheld_until = now + RETRY_BACKOFF.delay(culprit.crashes);
+        culprit.withheld_until = now + backoff.delay(culprit.crashes);
     }
 }

@@ -229,7 +229,8 @@ events! {
         };
         ClusterEvent::warning(format!("{aggregator} stores {derived}"))
             .advice(format!(
-                "{cause}. Add this container to the queries that read the rows of storage policy {}.",
+                "{cause}. Add this container to the queries that read the rows of storage policy {}. The user of the ldmsd \
+                 must be able to write to the store's `path`. Otherwise SOS stores nothing, and reports no error.",
                 derived.policy
             ))
             .of([aggregator])

@@ -198,6 +198,12 @@ pub(crate) fn service(status: &Status) -> Vec<String> {
             format_elapsed(status.at_ms.saturating_sub(gaps.last_ms))
         ));
     }
+    if gaps.buffered_exits > 0 {
+        lines.push(format!(
+            "lost with CSV buffers in the last 24 h: up to 4 kB of rows for each file, if a store crashed ({})",
+            pluralize(gaps.buffered_exits, "exit")
+        ));
+    }
     if !status.maestro_version.is_empty() {
         lines.push(format!("maestro version: {}", status.maestro_version));
     }

@@ -49,6 +49,8 @@ impl Daemon {
         let Some(plugin) = self.plugins.get_mut(name) else { return Err(refuse(errno::ENOENT)) };
         plugin.job_template = job_template;
         plugin.configured = true;
+        let mut numbers = option(options, "component_id").unwrap_or_default().split(|c: char| !c.is_ascii_digit());
+        plugin.component_id = numbers.find_map(|number| number.parse().ok()).unwrap_or(0);
         plugin.set = set;
         if let Some(set) = &mut plugin.set {
             // On 4.4, a set has a hint before the sampler is started (measured).
@@ -59,6 +61,12 @@ impl Daemon {
         let count = option(options, "num_sets").and_then(|count| count.parse().ok());
         self.actions.extend(plugin.multiply_set(count.unwrap_or(1)));
         Ok(Reply::ok())
+    }
+
+    /// Returns the `component_id` in the samples of one of the daemon's own metric sets.
+    pub fn component_id(&self, instance: &str) -> Option<u32> {
+        let plugin = self.plugins.values().find(|plugin| plugin.sets().any(|set| set.instance == instance))?;
+        Some(plugin.component_id)
     }
 
     fn describe_set(&self, library: &str, options: &str) -> Option<MetricSet> {

@@ -63,7 +63,7 @@ impl Site {
                 wrong.push(Failure { rule, text });
             }
         }
-        match (self.world.verdict().0 == Verdict::Ok, is_complete) {
+        match (self.world.verdict().0 == Verdict::Ok || self.world.only_warns_of_a_bypass(), is_complete) {
             (true, false) => vec![Failure {
                 rule: Rule::MissedAlarm,
                 text: format!("the status is OK while rows are missing: {told:?} {wrong:?}"),

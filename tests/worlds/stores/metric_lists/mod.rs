@@ -1,9 +1,12 @@
 //! Nodes with different lists of metrics under one schema: every row is stored, and no file gets two layouts.
 
 mod arrays;
+mod bypassed;
 mod edits;
+mod harm;
 mod interruptions;
 pub(crate) mod random;
+mod sos;
 mod updates;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,6 +28,7 @@ const SITE: Shape = Shape { aggregators: 2, interval_us: SECOND_US, ..SHAPE };
 fn started(version: LdmsVersion, variant: Variant, yaml: &str) -> World {
     let mut world = World::in_variant(1, version, variant, read(yaml));
     world.skip_convergence_check();
+    world.empty_sos_paths();
     SITE.settle(&mut world, 0);
     world
 }
@@ -44,6 +48,17 @@ fn restart_store(world: &mut World) {
     world.run_for(SECOND_US);
     world.restart(&name("top-1"));
     world.run_for(15 * SECOND_US);
+}
+
+/// Runs the world, and restarts `top-1` as systemd would. Returns the number of crashes.
+fn supervise(world: &mut World, seconds: u64) -> usize {
+    let crashes = |_: &u64| {
+        world.run_for(SECOND_US);
+        let is_down = !world.is_up(&name("top-1"));
+        world.restart(&name("top-1"));
+        is_down
+    };
+    (0..seconds).filter(crashes).count()
 }
 
 /// Runs the world for 10 s. Returns the container of each node that has one row for every sample, such as `1 2: c`.

@@ -1,5 +1,6 @@
 //! Nodes reboot with random kernels, while aggregators and maestro fail.
 
+use maestro::report::status::Verdict;
 use maestro::util::Name;
 
 use super::mixed_containers;
@@ -48,10 +49,13 @@ fn draw(seed: u64) -> Timeline {
     Timeline { healed: Time { us: at_us + 20 * SECOND_US }, ..timeline }
 }
 
-/// Also checks that no container gets two layouts.
+/// Also checks that no container gets two layouts, or falls silent unnoticed.
 pub(crate) fn judge_kernels(timeline: &Timeline) -> Judgement {
     let mut world = timeline.play(|_| {});
     world.recover(REST_US);
+    if world.has_bypassed_container() && world.verdict().0 == Verdict::Ok {
+        world.violation(Rule::MissedAlarm, "the configured container gets no rows".to_owned());
+    }
     timeline.fail_over(&mut world);
     let mixed = mixed_containers(&world).into_iter().map(|container| format!("{container} has several layouts"));
     world.violations(Rule::MixedLayouts, mixed);
