@@ -1,4 +1,4 @@
-//! While the checkpoint cannot be written, only hazardous reloads wait.
+//! While the checkpoint cannot be written, only hazardous reloads wait. A record that is late reloads no running plugin.
 
 use maestro::ldmsd::Verb;
 use maestro::report::catalog::daemon_settings::ReloadNeedsCheckpoint;
@@ -8,7 +8,7 @@ use crate::harness::clusters::{TREE, edited, read, with_store};
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::{name, running_world, sent};
 use crate::harness::variants::{Variant, use_variants};
-use crate::harness::world::SECOND_US;
+use crate::harness::world::{Interruption, SECOND_US};
 use crate::stores::rows_in;
 
 fn with_listener(tag: &str) -> String {
@@ -57,4 +57,32 @@ fn policy_of_a_bare_daemon_follows_the_load_that_waits_for_the_checkpoint() {
     assert!(rows_in(&mut world, 3, "memory") > 0);
     world.set_checkpoint_failing(false);
     world.assert_converges();
+}
+
+/// In the boot of a machine, the samplers change their instance faster than the checkpoint follows.
+#[test]
+fn next_maestro_reloads_a_plugin_that_it_finds_running_only_if_its_options_may_be_others() {
+    use_variants(&[Variant::Peers]);
+    let with = |option: &str| {
+        let plugin = format!("name: edac, interval: 1s, config: [ {{ schema: loadavg, size: {option} }} ]");
+        edited(TREE, &[("name: loadavg, interval: 1s, config: [ { schema: loadavg } ]", &plugin)])
+    };
+    for (next_option, reloads) in [("1", 0), ("2", 1)] {
+        let (mut world, node) = (running_world(LdmsVersion::V45, &with("1")), name("node-1"));
+        world.kill(&node);
+        world.run_for(5 * SECOND_US);
+        let begin_us = world.now_us();
+        // Each of the two plugins gets `load`, `config` and `start`.
+        world.interrupt_after(6, Interruption::Kill);
+        world.restart(&node);
+        world.run_for(5 * SECOND_US);
+        assert!(!world.is_maestro_up() && world.plugins_on(&node).len() == 2);
+
+        world.configure(read(&with(next_option)));
+        world.start_maestro();
+        world.run_for(30 * SECOND_US);
+        let unloaded = sent(&world, begin_us, Verb::Term);
+        assert_eq!(unloaded.iter().filter(|(daemon, _)| *daemon == "node-1").count(), reloads, "{unloaded:?}");
+        world.assert_converges();
+    }
 }

@@ -23,7 +23,8 @@ pub(in crate::controller::daemon) struct Intents(Option<Box<Pending>>);
 
 #[derive(Debug)]
 struct Pending {
-    entries: Vec<AppliedEntry>,
+    /// Each with whether it is the first load of a sampler.
+    entries: Vec<(AppliedEntry, bool)>,
     /// The plugins whose changes cannot do without the write.
     held: Vec<Name>,
     since: MonoTime,
@@ -36,7 +37,7 @@ impl Intents {
     pub(super) fn review<'c>(&mut self, changes: impl Iterator<Item = &'c Change>, now: MonoTime) {
         let (mut entries, mut held) = (Vec::new(), Vec::new());
         for change in changes.filter(|change| change.write_ahead != WriteAhead::No) {
-            entries.extend(change.remember.clone());
+            entries.extend(change.remember.clone().map(|entry| (entry, change.is_first_load())));
             if let (Subject::Plugin(plugin), WriteAhead::Required) = (&change.subject, change.write_ahead) {
                 held.push(plugin.clone());
             }
@@ -95,8 +96,8 @@ impl Intents {
 
     /// Returns the record for the checkpoint.
     pub(in crate::controller::daemon) fn apply_to(&self, mut record: LastApplied) -> LastApplied {
-        for entry in self.0.iter().flat_map(|pending| &pending.entries) {
-            record.mark_begun(entry.clone());
+        for (entry, is_first_load) in self.0.iter().flat_map(|pending| &pending.entries).cloned() {
+            if is_first_load { record.mark_loading(entry) } else { record.mark_begun(entry) }
         }
         record
     }
