@@ -1,8 +1,8 @@
 //! Adds the address to the report of a failed connection. The reasons omit it, so that thousands of daemons share one.
 
-use super::catalog::daemons::{AggregatorDown, SamplerDown};
 use super::{ClusterEvent, Code};
 use crate::config::model::{Cluster, Daemon, Endpoint};
+use crate::report::catalog::meaning::Detection;
 use crate::util::Name;
 
 /// Returns a sentence with the address of an endpoint. It names the daemon if the report has several.
@@ -22,7 +22,7 @@ pub(super) fn describe(daemon: &Daemon, endpoint: &Endpoint, is_example: bool) -
 
 /// Returns the sentence for a report that maestro has no connection to `daemon`; `None` for any other report.
 pub(super) fn of_down(cluster: &Cluster, code: &Code, daemon: &Name, is_example: bool) -> Option<String> {
-    let daemon = cluster.daemons.get(daemon).filter(|_| [SamplerDown::CODE, AggregatorDown::CODE].contains(code))?;
+    let daemon = cluster.daemons.get(daemon).filter(|_| code.meaning().detection == Detection::Connection)?;
     Some(describe(daemon, daemon.control_endpoint()?, is_example))
 }
 

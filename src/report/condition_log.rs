@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use super::catalog::is_per_node;
 use super::{ClusterEvent, Condition, ConditionId};
 use crate::util::NameSet;
 
@@ -55,7 +54,7 @@ impl ConditionLog {
 impl Logged {
     fn update(&mut self, condition: Condition) -> Vec<ClusterEvent> {
         let previous = std::mem::replace(&mut self.condition, condition);
-        let is_per_node = is_per_node(&previous.code) && self.condition.is_warning();
+        let is_per_node = previous.code.meaning().is_per_node() && self.condition.is_warning();
         if !is_per_node && self.condition.lost.is_none() {
             return Vec::new();
         }

@@ -7,17 +7,13 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::catalog::collection::{DataPathBlocked, ProducersNotCollected};
-use super::catalog::condition_codes;
-use super::catalog::daemons::{SamplerDown, SamplerDrained};
 use super::catalog::events::service::{MaestroStarting, MaestroStopping};
 use super::catalog::metric_sets::SetsStale;
-use super::catalog::plugins::{NoPlugins, PluginIdle};
+use super::catalog::{condition_codes, meaning};
 use super::recent::MERGE_WINDOW_MS;
 use super::{Code, LoggedEvent};
 use crate::util::NameSet;
 
-/// The conditions that explain missing rows even if they are no warning. A drain hides the other problems of its node.
-const EXPECTED_GAPS: [Code; 4] = [SamplerDown::CODE, SamplerDrained::CODE, PluginIdle::CODE, NoPlugins::CODE];
 /// A new process reports the conditions that persist within this time. The others have ended unobserved.
 const REDISCOVERY_MS: u64 = 600_000;
 /// Uncollected producers are logged only after their grace period, and a poll or two.
@@ -64,7 +60,7 @@ fn starts_condition(event: &LoggedEvent, lasting: &BTreeSet<Code>) -> bool {
     let is_repair = (event.code == SetsStale::CODE && !event.is_critical)
         || (event.code == DataPathBlocked::CODE && event.object.is_empty());
     let is_problem = event.is_warning && lasting.contains(&event.code) && !is_repair;
-    !event.is_resolved && (is_problem || EXPECTED_GAPS.contains(&event.code))
+    !event.is_resolved && (is_problem || event.code.meaning().gap == meaning::Gap::Expected)
 }
 
 /// Returns the time without any maestro instance that an event ends, or begins for good. It concerns every node. A killed
@@ -139,7 +135,7 @@ fn have_same_subject(one: &LoggedEvent, other: &LoggedEvent) -> bool {
 mod tests {
     use super::*;
     use crate::report::Gap;
-    use crate::report::catalog::daemons::AggregatorDown;
+    use crate::report::catalog::daemons::{AggregatorDown, SamplerDown};
     use crate::util::Name;
 
     fn event(at_s: u64, code: Code, daemons: &[&str]) -> LoggedEvent {

@@ -161,9 +161,13 @@ impl EventRecorder {
         lock(&self.0.in_process).get(&id.into()).cloned()
     }
 
+    pub(crate) fn conditions_of_process(&self) -> Vec<Condition> {
+        lock(&self.0.in_process).values().cloned().collect()
+    }
+
     /// Returns all current conditions, the oldest first.
     pub fn conditions(&self) -> Vec<Condition> {
-        let mut all: Vec<Condition> = lock(&self.0.in_process).values().cloned().collect();
+        let mut all = self.conditions_of_process();
         all.extend(lock(&self.0.in_cluster).values().cloned());
         all.sort_by_key(|condition| condition.since_ms);
         all

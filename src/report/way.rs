@@ -4,36 +4,8 @@
 //! record does not, so the way of a past sample has every aggregator that may have carried it.
 
 use super::Code;
-use super::catalog::collection::{CollectionUnknown, DataPathBlocked, ProducersNotCollected};
-use super::catalog::daemon_settings::{CommandRejected, ConfigWithheld, ConflictingWriter};
-use super::catalog::daemons::AggregatorDown;
-use super::catalog::events::failover::{CrashLoop, FailoverComplete, FailoverIncomplete, FailoverRetried};
-use super::catalog::host::{DiskFull, DiskReadOnly, DiskUnresponsive, StorePathMissing};
-use super::catalog::metric_sets::SlowStore;
-use super::catalog::storage::{StoragePolicyCrashes, StoreChangeBlocked, StoreLocked};
+use crate::report::catalog::meaning::Affects;
 use crate::util::{Name, NameSet};
-
-/// The problems that affect the samples which pass through the daemons that they name. All others name their victims.
-const OF_CARRIERS: [Code; 18] = [
-    AggregatorDown::CODE,
-    CollectionUnknown::CODE,
-    CommandRejected::CODE,
-    ConfigWithheld::CODE,
-    ConflictingWriter::CODE,
-    CrashLoop::CODE,
-    DataPathBlocked::CODE,
-    DiskFull::CODE,
-    DiskReadOnly::CODE,
-    DiskUnresponsive::CODE,
-    FailoverComplete::CODE,
-    FailoverIncomplete::CODE,
-    FailoverRetried::CODE,
-    ProducersNotCollected::CODE,
-    StoragePolicyCrashes::CODE,
-    StoreChangeBlocked::CODE,
-    StoreLocked::CODE,
-    StorePathMissing::CODE,
-];
 
 /// The aggregators between a node and its stores, and their groups.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -51,10 +23,11 @@ pub(super) struct Problem<'a> {
 
 impl Way {
     pub(super) fn is_obstructed_by(&self, Problem { code, daemons, object }: Problem<'_>) -> bool {
-        if *code == SlowStore::CODE {
+        let affects = code.meaning().affects;
+        if affects == Affects::CarriedByObject {
             daemons.is_empty() && self.aggregators.contains(&Name::from(object))
         } else {
-            (code.is_empty() || OF_CARRIERS.contains(code)) && !self.aggregators.is_disjoint(daemons)
+            (code.is_empty() || affects.is_of_carriers()) && !self.aggregators.is_disjoint(daemons)
         }
     }
 }

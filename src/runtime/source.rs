@@ -9,11 +9,12 @@ use crate::config::model::{Cluster, Exemptions};
 use crate::config::parse;
 use crate::config_store::{EtcdStore, Snapshot, StoreError, layout};
 use crate::controller::CheckpointEntries;
-use crate::report::catalog::configuration::{ConfigHeldBack, ConfigOrigin, FileInvalid, FileUnreadable};
+use crate::report::catalog::configuration::{ConfigOrigin, FileUnreadable};
 use crate::report::catalog::etcd::{EtcdUnreachable, outage_at};
 use crate::report::catalog::events::configuration::ConfigUnchanged;
+use crate::report::catalog::meaning::{Affects, Detection};
 use crate::report::status::Configuration;
-use crate::report::{Code, Condition, EventRecorder};
+use crate::report::{Condition, EventRecorder};
 
 /// An event from a configuration source.
 #[derive(Debug)]
@@ -138,22 +139,28 @@ pub(crate) async fn cluster_name(store: &EtcdStore, prefix: Option<String>) -> a
     }
 }
 
-/// The conditions in which the source has a newer configuration that is not applied.
-const NOT_APPLIED_CODES: [Code; 2] = [FileInvalid::CODE, ConfigHeldBack::CODE];
-
-/// All conditions about the source. The status shows the first that is current, so an outage of etcd, which is harmless
-/// at first, never hides another.
-const SOURCE_CODES: [Code; 4] = [FileInvalid::CODE, ConfigHeldBack::CODE, FileUnreadable::CODE, EtcdUnreachable::CODE];
+fn is_not_applied(condition: &Condition) -> bool {
+    condition.code.meaning().affects == Affects::NewConfig
+}
 
 /// Raises and clears the conditions about the source of the configuration.
 #[derive(Debug, Clone)]
 pub(super) struct SourceConditions(pub(super) EventRecorder);
 
 impl SourceConditions {
+    /// Returns the current conditions. The status shows the first, so an outage of etcd, which is harmless at first, never
+    /// hides another.
+    fn current(&self) -> Vec<Condition> {
+        let mut all = self.0.conditions_of_process();
+        all.retain(|condition| condition.code.meaning().detection == Detection::Source);
+        all.sort_by_key(|condition| (!is_not_applied(condition), condition.code == EtcdUnreachable::CODE));
+        all
+    }
+
     /// Reports a new configuration that is invalid or held back. The source calls this once for each configuration.
     pub(super) fn not_applied(&self, condition: Condition) {
-        for code in SOURCE_CODES {
-            self.0.withdraw(code);
+        for earlier in self.current() {
+            self.0.withdraw(earlier.id());
         }
         self.0.raise(condition);
     }
@@ -188,24 +195,28 @@ impl SourceConditions {
 
     /// Reports that the newest configuration is active.
     pub(super) fn applied(&self) {
-        for code in SOURCE_CODES {
-            self.0.clear(code);
+        for condition in self.current() {
+            self.0.clear(condition.id());
         }
     }
 
     /// Adds the condition of the source to a configuration, with its severity at the time `now_ms`.
     pub(super) fn with_source_condition(&self, configuration: Configuration, now_ms: u64) -> Configuration {
-        let condition = SOURCE_CODES.into_iter().find_map(|code| self.0.condition(code)).map(|condition| {
+        let condition = self.current().into_iter().next().map(|condition| {
             if condition.code == EtcdUnreachable::CODE { outage_at(condition, now_ms) } else { condition }
         });
-        let is_held_back = condition.as_ref().is_some_and(|condition| NOT_APPLIED_CODES.contains(&condition.code));
+        let is_held_back = condition.as_ref().is_some_and(is_not_applied);
         let problem = condition.as_ref().map(|condition| condition.line().trim_end_matches('.').to_owned());
         Configuration { problem, condition, is_held_back, ..configuration }
     }
 
     /// Returns the current conditions that are not about the configuration source (the file or etcd).
     pub(super) fn other_conditions(&self) -> Vec<Condition> {
-        self.0.conditions().into_iter().filter(|condition| !SOURCE_CODES.contains(&condition.code)).collect()
+        self.0
+            .conditions()
+            .into_iter()
+            .filter(|condition| condition.code.meaning().detection != Detection::Source)
+            .collect()
     }
 }
 
@@ -213,7 +224,10 @@ impl SourceConditions {
 mod tests {
     use super::*;
     use crate::config::model::Removal;
-    use crate::report::catalog::configuration::{AddressChangePending, StoredConfigUnreadable};
+    use crate::report::Code;
+    use crate::report::catalog::configuration::{
+        AddressChangePending, ConfigHeldBack, FileInvalid, StoredConfigUnreadable,
+    };
     use crate::report::catalog::etcd::Fallback;
     use crate::report::now_ms;
     use crate::report::status::{Group, Maestro, Status, Verdict};

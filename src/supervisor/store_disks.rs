@@ -19,8 +19,8 @@ use super::full_disk::{DiskFault, DiskReading, DiskState};
 use super::{ThisHost, local_hosts};
 use crate::config::model::Cluster;
 use crate::ldmsd::PluginProperty;
-use crate::report::catalog::host::{DiskFull, DiskNearlyFull, DiskReadOnly, DiskUnresponsive, StorePathMissing};
-use crate::report::{Code, Condition, EventRecorder};
+use crate::report::catalog::meaning::{Affects, Detection};
+use crate::report::{Condition, EventRecorder};
 use crate::util::HasVariable;
 use crate::util::{Name, NameSet};
 
@@ -31,10 +31,6 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_SUMMED_FILES: usize = 10_000;
 /// The number of blocks that ext4 reserves even from root.
 const RESERVED_BLOCKS: u64 = 4096;
-
-/// The codes of all conditions about disks.
-const DISK_CODES: [Code; 5] =
-    [StorePathMissing::CODE, DiskFull::CODE, DiskNearlyFull::CODE, DiskReadOnly::CODE, DiskUnresponsive::CODE];
 
 /// The aggregators and stores that write below one directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -62,7 +58,11 @@ pub(crate) async fn watch_disks(mut clusters: watch::Receiver<Arc<Cluster>>, rec
         let directories = store_directories(&cluster, &local_hosts(storing_hosts(&cluster), &machine).await);
         if watched.as_ref() != Some(&directories) {
             watching.shutdown().await;
-            for condition in recorder.conditions().iter().filter(|condition| DISK_CODES.contains(&condition.code)) {
+            for condition in recorder
+                .conditions()
+                .iter()
+                .filter(|condition| condition.code.meaning().detection == Detection::DiskPoll)
+            {
                 recorder.withdraw(condition.id());
             }
             for (path, store) in &directories {
@@ -78,7 +78,7 @@ pub(crate) async fn watch_disks(mut clusters: watch::Receiver<Arc<Cluster>>, rec
 
 /// Returns the aggregators whose disks are known to be full or read-only.
 pub(crate) fn aggregators_with_unwritable_disks(recorder: &EventRecorder) -> NameSet {
-    let loses_rows = |condition: &&Condition| [DiskFull::CODE, DiskReadOnly::CODE].contains(&condition.code);
+    let loses_rows = |condition: &&Condition| condition.code.meaning().affects == Affects::Disk;
     recorder.conditions().iter().filter(loses_rows).flat_map(|fact| &fact.names).cloned().collect()
 }
 

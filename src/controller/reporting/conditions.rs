@@ -10,9 +10,9 @@ use crate::controller::data_health::{Cause, MissingSets, sampling_fault};
 use crate::controller::facts::finding::{Finding, FindingTotals};
 use crate::controller::instances::bulletin::Findings;
 use crate::controller::state::ClusterState;
-use crate::report::catalog::daemon_settings::{ConflictingWriter, PluginConfigSlow};
-use crate::report::catalog::daemons::{LocalFailure, while_paused};
-use crate::report::catalog::ldms_versions::StateUnreadable;
+use crate::report::catalog::daemon_settings::PluginConfigSlow;
+use crate::report::catalog::daemons::while_paused;
+use crate::report::catalog::meaning::Detection;
 use crate::report::catalog::plugins::PluginIdle;
 use crate::report::catalog::storage::StoragePolicyCrashes;
 use crate::report::{ClusterEvent, Condition, ConditionId, ConditionLog, Endings};
@@ -93,15 +93,15 @@ impl Conditions {
     /// Removes the finding that another program is configuring the daemon, which cannot be observed while the daemon is
     /// down, and the findings that its state is unknown. A slow plugin explains only a daemon that accepts connections.
     pub(in crate::controller) fn on_daemon_down(&mut self, daemon: &Name, accepts_connections: bool) {
-        let ended = [ConflictingWriter::CODE, LocalFailure::CODE, StateUnreadable::CODE];
-        let has_ended =
-            |id: &ConditionId| ended.contains(&id.code) || (id.code == PluginConfigSlow::CODE && !accepts_connections);
+        let has_ended = |id: &ConditionId| {
+            matches!(id.code.meaning().detection, Detection::Attempt | Detection::Counters)
+                || (id.code == PluginConfigSlow::CODE && !accepts_connections)
+        };
         self.remove_if(&Location::Daemon(daemon.clone()), has_ended);
     }
 
     pub(in crate::controller) fn on_daemon_up(&mut self, daemon: &Name) {
-        let ended = [LocalFailure::CODE, StateUnreadable::CODE];
-        self.remove_if(&Location::Daemon(daemon.clone()), |id| ended.contains(&id.code));
+        self.remove_if(&Location::Daemon(daemon.clone()), |id| id.code.meaning().detection == Detection::Attempt);
     }
 
     /// Records how some alerts have ended, for the next publication.
@@ -279,6 +279,7 @@ fn with_remote(remote: &BTreeMap<Name, Findings>, id: &ConditionId, own: &Findin
 mod tests {
     use super::*;
     use crate::controller::fakes::{at, name};
+    use crate::report::catalog::daemon_settings::ConflictingWriter;
 
     fn check(conditions: &mut Conditions, daemon: &str, second: u64, findings: Vec<Finding>) {
         conditions.replace(Location::Daemon(name(daemon)), findings, at(second).mono);

@@ -15,7 +15,8 @@
 //! ```
 //!
 //! The code that detects the condition calls `recorder.raise(DiskFull { path })`. Several entries may share a code, and
-//! an event that starts or ends a condition has the code of that condition. Every code needs a section in the guide.
+//! an event that starts or ends a condition has the code of that condition. Every code needs a row in
+//! `meanings.rs`, and a section in the guide.
 //!
 //! Codes are a public interface. An entry states its [`severity::Impact`], from which its severity follows. Its object is
 //! public too, because it is part of the `key` and of the stored notification state.
@@ -26,13 +27,14 @@ pub mod configuration;
 pub mod daemon_settings;
 pub mod daemons;
 mod declare;
-pub(super) mod detection;
 pub mod etcd;
 pub mod events;
 pub mod host;
 pub mod instances;
 mod keys;
 pub mod ldms_versions;
+pub(crate) mod meaning;
+mod meanings;
 pub mod metric_sets;
 pub mod notifier;
 pub mod plugins;
@@ -63,11 +65,6 @@ pub fn condition_codes() -> BTreeSet<Code> {
         storage::CODES,
     ];
     areas.into_iter().flatten().cloned().collect()
-}
-
-/// Returns whether each daemon of a condition has a fault of its own, from which it recovers independently.
-pub(super) fn is_per_node(code: &Code) -> bool {
-    plugins::CODES.contains(code) || *code == collection::ProducersNotCollected::CODE
 }
 
 /// Returns the codes that only events have.

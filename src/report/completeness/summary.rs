@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::record::{Entry, Extent, Lack, Pages, entries};
 use crate::config::model::{Cluster, Relations, UnknownNames, find_daemons_or};
 use crate::report::Code;
-use crate::report::catalog::daemons::{SamplerDown, SamplerDrained};
+use crate::report::catalog::meaning::Affects;
 use crate::util::hostlist::Hostlist;
 use crate::util::{Name, NameSet};
 
@@ -190,7 +190,7 @@ impl Record {
         if lists.is_empty() && !period.is_empty() {
             record.listed = samplers.map(|node| (node.clone(), RangeSet::from([period.clone()]))).collect();
         }
-        let is_own = |code: &Code| [SamplerDown::CODE, SamplerDrained::CODE].contains(code);
+        let is_own = |code: &Code| code.meaning().affects == Affects::Sampler;
         for ((lack, nodes), times) in gaps
             .into_iter()
             .sorted_by_cached_key(|((lack, _), _)| (lack.extent, !is_own(&lack.code), lack.code.clone()))

@@ -3,11 +3,7 @@
 use super::Status;
 use crate::config::model::{Cluster, Passage, Relations, StoragePolicy, schema_matcher};
 use crate::desired::Subject;
-use crate::report::catalog::collection::{CollectionUnknown, ProducersNotCollected};
-use crate::report::catalog::daemon_settings::{CommandRejected, ConfigWithheld};
-use crate::report::catalog::daemons::AggregatorDown;
-use crate::report::catalog::metric_sets::SetsNotPulled;
-use crate::report::catalog::storage::StoragePolicyCrashes;
+use crate::report::catalog::meaning::Affects;
 use crate::report::way::{Problem, Way};
 use crate::report::{Condition, Severity};
 use crate::util::{HasVariable, Name, NameSet};
@@ -20,7 +16,8 @@ impl Condition {
     /// Like [`Condition::concerns`], but not for a group that receives nothing of the daemon, unless that is the problem.
     pub(super) fn affects(&self, daemon: &Name, passage: &Passage<'_>) -> bool {
         self.concerns(daemon)
-            && (self.code == SetsNotPulled::CODE || self.group.as_ref().is_none_or(|group| passage.has(group)))
+            && (self.code.meaning().affects == Affects::Unrouted
+                || self.group.as_ref().is_none_or(|group| passage.has(group)))
     }
 
     fn lists(&self, daemon: &Name) -> bool {
@@ -35,14 +32,14 @@ impl Condition {
     /// Returns whether a condition of an aggregator holds up the samples of others now. `broken_in` has the groups that
     /// do not collect them.
     fn holds_up_samples(&self, cluster: &Cluster, broken_in: &NameSet) -> bool {
-        if [AggregatorDown::CODE, ProducersNotCollected::CODE, CollectionUnknown::CODE].contains(&self.code) {
-            self.group.as_ref().is_some_and(|group| broken_in.contains(group))
-        } else if [CommandRejected::CODE, ConfigWithheld::CODE, StoragePolicyCrashes::CODE].contains(&self.code) {
-            let mut samplers = cluster.plugins.values().filter(|plugin| plugin.makes_sets() && !plugin.stores());
-            self.stops_data()
-                && samplers.all(|plugin| Subject::Plugin(plugin.instance.clone()).to_string() != self.object)
-        } else {
-            true
+        match self.code.meaning().affects {
+            Affects::Producers => self.group.as_ref().is_some_and(|group| broken_in.contains(group)),
+            Affects::CarriedAtTimes => {
+                let mut samplers = cluster.plugins.values().filter(|plugin| plugin.makes_sets() && !plugin.stores());
+                self.stops_data()
+                    && samplers.all(|plugin| Subject::Plugin(plugin.instance.clone()).to_string() != self.object)
+            }
+            _ => true,
         }
     }
 }

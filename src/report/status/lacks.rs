@@ -14,19 +14,10 @@ use super::{DaemonState, Status, Uncollected, UncollectedReason};
 use crate::config::model::{Cluster, Passage, Relations, Routes};
 use crate::report::catalog::collection::{CollectionUnknown, ProducersNotCollected};
 use crate::report::catalog::daemons::{AggregatorDown, SamplerDown, SamplerDrained};
-use crate::report::catalog::host::{DiskFull, DiskReadOnly, StorePathMissing};
+use crate::report::catalog::meaning::Affects;
 use crate::report::completeness::{Extent, Lack};
 use crate::report::{Code, Condition};
 use crate::util::Name;
-
-/// These conditions repeat what the groups say about their producers, where it is exact.
-const OF_PRODUCERS: [Code; 5] = [
-    AggregatorDown::CODE,
-    CollectionUnknown::CODE,
-    ProducersNotCollected::CODE,
-    SamplerDown::CODE,
-    SamplerDrained::CODE,
-];
 
 /// The collection state of a producer, or of one of its shares, in one group.
 #[derive(Clone, Copy)]
@@ -50,7 +41,9 @@ pub fn lacks(cluster: &Cluster, relations: &Relations, status: &Status) -> BTree
     // The assessment omits drained samplers.
     let conditions = status.assessment.conditions.iter().chain(&status.findings);
     let mut own: HashMap<Name, Vec<&Condition>> = HashMap::new();
-    for condition in conditions.filter(|condition| condition.stops_data() && !OF_PRODUCERS.contains(&condition.code)) {
+    for condition in
+        conditions.filter(|condition| condition.stops_data() && !condition.code.meaning().affects.is_of_producers())
+    {
         condition.daemons().iter().for_each(|node| own.entry(node.clone()).or_default().push(condition));
     }
     // Nodes with the same aggregator and the same plugins meet the same obstacles.
@@ -127,7 +120,7 @@ impl<'a> Paths<'a> {
     /// Returns whether a condition stops data of a node on its way to a store, and is not about a connection.
     fn is_obstacle(&self, condition: &Condition, node: &Name) -> bool {
         let is_aside = condition.group.as_ref().is_some_and(|group| self.is_side_branch(node, group));
-        condition.stops_data() && !OF_PRODUCERS.contains(&condition.code) && !is_aside
+        condition.stops_data() && !condition.code.meaning().affects.is_of_producers() && !is_aside
     }
 
     /// Returns, for each connection to a daemon, the aggregator that collects over it, or why none does.
@@ -201,7 +194,7 @@ impl<'a> Paths<'a> {
                 groups.flat_map(|group| cluster.groups[group].stores.values().map(move |policy| (group, policy)));
             policies.filter(|(_, policy)| may_store(cluster, relations, policy, node))
         };
-        let is_total = if [DiskFull::CODE, DiskReadOnly::CODE, StorePathMissing::CODE].contains(&condition.code) {
+        let is_total = if matches!(condition.code.meaning().affects, Affects::Store | Affects::Disk) {
             policies().map(|(group, policy)| (group, &policy.plugin)).all_equal()
         } else if !condition.policies.is_empty() {
             condition.lost != Some(0) && policies().all(|(_, policy)| condition.policies.contains(&policy.name))

@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::config::model::Cluster;
-use crate::report::catalog::collection::ProducersNotCollected;
-use crate::report::catalog::daemons::SamplerDown;
-use crate::report::catalog::storage::ContainerBypassed;
+use crate::report::catalog::meaning::Alarm;
 use crate::report::status::{Group, Status, Uncollected};
 use crate::report::{Condition, ConditionId, Severity};
 use crate::util::{Name, NameSet};
@@ -87,20 +85,19 @@ impl<'s> Progress<'s> {
 }
 
 fn is_new_problem(condition: &Condition, before: &Snapshot, now: &Snapshot) -> bool {
-    // A bypassed container loses no row, and a rollback would not bring its rows back.
-    if condition.is_harmless || condition.needs_restart || condition.code == ContainerBypassed::CODE {
+    let alarm = condition.code.meaning().alarm;
+    if condition.is_harmless || condition.needs_restart || alarm == Alarm::Lossless {
         return false;
     }
     let earlier = before.conditions.get(&condition.id());
     let daemons = condition.daemons();
-    let is_absence = [SamplerDown::CODE, ProducersNotCollected::CODE].contains(&condition.code);
     // Among thousands of nodes, some go down at any time. If many do, the change is the likely cause.
     let is_merely_off = |name: &Name| {
         now.off.contains(name) && (condition.severity != Severity::Critical || !before.reached.contains(name))
     };
     let is_excused = |name: &Name| {
         earlier.is_some_and(|earlier| earlier.contains(name))
-            || (is_absence && (is_merely_off(name) || before.missing.contains(name)))
+            || (alarm == Alarm::Absence && (is_merely_off(name) || before.missing.contains(name)))
     };
     if daemons.is_empty() { earlier.is_none() } else { !daemons.iter().all(is_excused) }
 }

@@ -14,9 +14,8 @@ pub use summary::CodeSummary;
 pub(super) use summary::summarize;
 
 use super::{Refusal, Status, exempted};
-use crate::report::catalog::collection::{CollectionUnknown, ProducersNotCollected, WaitingForSamples};
 use crate::report::catalog::daemon_settings::CommandIneffective;
-use crate::report::catalog::daemons::SamplerDown;
+use crate::report::catalog::meaning::Alarm;
 use crate::report::{Condition, Severity};
 use crate::util::Name;
 
@@ -58,8 +57,9 @@ fn severity_sort_key(condition: &Condition) -> (Severity, Reverse<usize>) {
 
 /// Returns the highest severity among the conditions that affect the overall result.
 pub(super) fn worst(status: &Status, tolerates_missing_producers: bool) -> Option<Severity> {
-    let missing = [SamplerDown::CODE, ProducersNotCollected::CODE, CollectionUnknown::CODE, WaitingForSamples::CODE];
-    let is_tolerated = |condition: &Condition| tolerates_missing_producers && missing.contains(&condition.code);
+    let is_tolerated = |condition: &Condition| {
+        tolerates_missing_producers && matches!(condition.code.meaning().alarm, Alarm::Pending | Alarm::Absence)
+    };
     let all = conditions(status);
     all.iter().filter(|condition| !condition.is_harmless && !is_tolerated(condition)).map(|one| one.severity).min()
 }

@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 use super::notification::{Notification, Transition};
 use super::problem_state::{self, ProblemState};
 use super::snapshot::Snapshot;
-use crate::report::catalog::detection;
 use crate::report::{Condition, ConditionId, MessageTemplate, Severity, utc};
 use crate::util::time::millis;
 use crate::util::words::{NAMES_WIDTH, truncated_hostlist};
@@ -94,7 +93,7 @@ impl Problem {
             }
             case.awaited_until_ms = Some(0);
         }
-        let is_found_periodically = detection::is_found_periodically(&self.id.code);
+        let is_found_periodically = self.id.code.meaning().detection.is_periodic();
         self.cases.retain(|name, case| {
             if affected.contains_key(name) {
                 return true;

@@ -4,10 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::report::catalog::collection::{CollectionObstacle, CollectionUnknown, ProducersNotCollected};
 use crate::report::catalog::daemon_settings::CommandRejected;
-use crate::report::catalog::daemons::{AggregatorDown, ClusterPaused, SamplerDown};
 use crate::report::catalog::instances::InstanceUnreachable;
-use crate::report::catalog::notifier::NotificationFailed;
-use crate::report::catalog::plugins::{PluginBlocked, PluginHung, PluginNoSamples, PluginStopped};
+use crate::report::catalog::meaning::{Affects, Alarm, Detection};
 use crate::report::catalog::storage::SUSPECT_SUFFIX;
 use crate::report::status::{DaemonState, Status};
 use crate::report::{Condition, ConditionId};
@@ -38,13 +36,10 @@ pub struct Snapshot<'s> {
 impl<'s> Snapshot<'s> {
     /// Takes the snapshot of a joined status.
     pub fn of(status: &'s Status) -> Snapshot<'s> {
-        // A pause is planned, and a failing notifier cannot report itself.
-        let is_notified = |condition: &&Condition| {
-            condition.is_warning() && ![ClusterPaused::CODE, NotificationFailed::CODE].contains(&condition.code)
-        };
+        let is_notified =
+            |condition: &&Condition| condition.is_warning() && condition.code.meaning().alarm != Alarm::Unnotified;
         let conditions: Vec<&Condition> = status.assessment.conditions.iter().filter(is_notified).collect();
-        let plugin_faults = [PluginStopped::CODE, PluginHung::CODE, PluginBlocked::CODE, PluginNoSamples::CODE];
-        let faults = conditions.iter().filter(|condition| plugin_faults.contains(&condition.code));
+        let faults = conditions.iter().filter(|condition| condition.code.meaning().affects == Affects::Sampling);
 
         let mut drained: NameSet = status.drained.iter().flat_map(|drain| &drain.daemons).cloned().collect();
         let mut not_up = status.samplers.unknown.clone();
@@ -101,11 +96,11 @@ impl<'s> Snapshot<'s> {
             return false;
         }
         let is_drained = self.drained.contains(daemon);
-        if [SamplerDown::CODE, AggregatorDown::CODE].contains(code) {
+        if code.meaning().detection == Detection::Connection {
             true
         } else if *code == CommandRejected::CODE {
             !(is_drained && self.rejecting.contains(daemon))
-        } else if [ProducersNotCollected::CODE, CollectionUnknown::CODE].contains(code) {
+        } else if code.meaning().affects == Affects::Producers {
             !self.uncollected.contains(daemon)
         } else if *code == InstanceUnreachable::CODE {
             !self.not_up.contains(&Name::from(object.as_str()))
