@@ -24,6 +24,8 @@ pub enum Subject {
     Producer(Name),
     /// Producers that are started together, named by the first.
     ProducersStarted(Name),
+    /// Connected producers whose `reconnect` a start shortens, named by the first. It has a backoff of its own.
+    ProducerTimers(Name),
     ProducerStopped(Name),
     /// A connection by which the daemon advertises itself.
     Advertiser(Name),
@@ -49,6 +51,7 @@ impl fmt::Display for Subject {
             Subject::Plugin(name) => write!(f, "plugin {name}"),
             Subject::Producer(name) => write!(f, "producer {name}"),
             Subject::ProducersStarted(name) => write!(f, "start of producers from {name}"),
+            Subject::ProducerTimers(name) => write!(f, "start of producers from {name} with a new timer"),
             Subject::ProducerStopped(name) => write!(f, "stop of producer {name}"),
             Subject::Advertiser(name) => write!(f, "advertiser {name}"),
             Subject::ProducerListener(name) => write!(f, "producer listener {name}"),

@@ -77,11 +77,16 @@ impl EventFilter {
         let listed = LazyCell::new(|| {
             HashSet::<&str>::from_iter(record.iter().flat_map(LoggedEvent::listed_names).map(Name::as_str))
         });
-        let daemons = find_daemons_or(cluster, hostlists, |name| {
-            let is_retired = listed.contains(name);
-            names.extend(is_retired.then(|| Name::from(name)));
-            is_retired
-        })?;
+        let daemons = find_daemons_or(
+            cluster,
+            hostlists,
+            |_| false,
+            |name| {
+                let is_retired = listed.contains(name);
+                names.extend(is_retired.then(|| Name::from(name)));
+                is_retired
+            },
+        )?;
         let relations = Relations::of(cluster);
         let routes = Routes::of(cluster, &relations);
         let passages: HashSet<_> = daemons.iter().map(|daemon| routes.passage_of(&daemon.name)).collect();

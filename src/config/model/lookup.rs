@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use itertools::Itertools;
+
 use super::{Cluster, Daemon};
 use crate::config::yaml::diagnostic::nearest;
 use crate::util::hostlist::{self, Hostlist};
@@ -25,13 +27,13 @@ pub struct UnknownNames(String);
 /// # Errors
 /// Returns [`UnknownNames`] if a name matches no daemon, or if the hostlists are too large.
 pub fn find_daemons<'c, S: AsRef<str>>(cluster: &'c Cluster, hostlists: &[S]) -> Result<Vec<&'c Daemon>, UnknownNames> {
-    find_daemons_or(cluster, hostlists, |_| false)
+    find_daemons_or(cluster, hostlists, |_| false, |_| false)
 }
 
 /// Returns a hostlist of the daemons among the names in `text` or, if there are none, of the first ones whose name or
 /// host contains it. Returns `None` if nothing matches.
 pub(crate) fn search_daemons(cluster: &Cluster, text: &str) -> Option<String> {
-    let mut found = find_daemons_or(cluster, &[text], |_| true).unwrap_or_default();
+    let mut found = find_daemons_or(cluster, &[text], |_| false, |_| true).unwrap_or_default();
     if found.is_empty() {
         let part = text.trim().to_lowercase();
         let contains = |daemon: &&Daemon| {
@@ -43,9 +45,13 @@ pub(crate) fn search_daemons(cluster: &Cluster, text: &str) -> Option<String> {
 }
 
 /// Like [`find_daemons`], but a name that matches no daemon is no error if `accept` returns `true` for it.
+///
+/// If all names are `is_exact`, they mean only the daemons of these names. That saves the search by host, which visits the
+/// whole cluster.
 pub(crate) fn find_daemons_or<'c, S: AsRef<str>>(
     cluster: &'c Cluster,
     hostlists: &[S],
+    is_exact: impl Fn(&str) -> bool,
     mut accept: impl FnMut(&str) -> bool,
 ) -> Result<Vec<&'c Daemon>, UnknownNames> {
     let mut requested = BTreeSet::new();
@@ -68,11 +74,20 @@ pub(crate) fn find_daemons_or<'c, S: AsRef<str>>(
         }
     }
     let mut unknown = requested.clone();
-    let mut found = matching_daemons(cluster, &requested, &mut |name| {
-        unknown.remove(name);
-        requested.contains(name)
-    });
-    if !unknown.is_empty() {
+    let are_exact = requested.iter().all(|name| is_exact(name));
+    let mut found = if are_exact {
+        let daemons = requested.iter().filter_map(|name| cluster.daemons.get(&Name::from(name.as_str())));
+        daemons
+            .inspect(|daemon| _ = unknown.remove(daemon.name.as_str()))
+            .sorted_by_key(|daemon| &daemon.name)
+            .collect()
+    } else {
+        matching_daemons(cluster, &requested, &mut |name| {
+            unknown.remove(name);
+            requested.contains(name)
+        })
+    };
+    if !are_exact && !unknown.is_empty() {
         // Other programs may write host names in another case, or with or without the domain.
         let mut spelled: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for name in &unknown {

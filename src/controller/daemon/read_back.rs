@@ -18,7 +18,7 @@ pub(super) fn read_back_scope(changes: &[Change], config: &DaemonConfig, observe
             Subject::ProducerStopped(name) | Subject::Producer(name) | Subject::Advertiser(name) => {
                 producers.insert(name.clone());
             }
-            Subject::ProducersStarted(_) => {
+            Subject::ProducersStarted(_) | Subject::ProducerTimers(_) => {
                 producers.extend(producers_to_start(config, observed));
                 // An advertised producer has joined the matching updaters without a command, and may have matched none.
                 scope.updaters |= !config.advertised.is_empty();

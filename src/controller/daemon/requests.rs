@@ -148,7 +148,7 @@ impl Reconciler {
 
     fn has_producer_start_in_flight(&self) -> bool {
         let changes = self.in_flight.as_deref().unwrap_or_default();
-        changes.iter().any(|change| matches!(change.subject, Subject::ProducersStarted(_)))
+        changes.iter().any(|change| matches!(change.subject, Subject::ProducersStarted(_) | Subject::ProducerTimers(_)))
     }
 
     /// Requests a boost.

@@ -327,6 +327,7 @@ impl Object {
             Subject::LogFile
             | Subject::Producer(_)
             | Subject::ProducersStarted(_)
+            | Subject::ProducerTimers(_)
             | Subject::ProducerStopped(_)
             | Subject::Boost(_) => return None,
         };

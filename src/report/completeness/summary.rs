@@ -203,15 +203,10 @@ impl Record {
 
     /// Returns the samplers that a hostlist names, including those that have left the configuration during the period.
     fn select(&self, cluster: &Cluster, hostlist: &str) -> Result<NameSet, UnknownNames> {
-        // The search by host visits the whole cluster, which is too slow for a hostlist for each rack.
-        let list = Hostlist::parse(hostlist).ok().filter(|list| list.count() <= self.listed.len());
-        let names: Option<Vec<Name>> = list.map(|list| list.expand_as());
-        if let Some(names) = names.filter(|names| names.iter().all(|name| self.listed.contains_key(name))) {
-            return Ok(names.into_iter().collect());
-        }
         let mut retired = Vec::new();
         let ever_listed = LazyCell::new(|| BTreeSet::from_iter(self.lists.iter().flat_map(|nodes| expand(nodes))));
-        let daemons = find_daemons_or(cluster, &[hostlist], |name| {
+        let is_listed = |name: &str| self.listed.contains_key(&Name::from(name));
+        let daemons = find_daemons_or(cluster, &[hostlist], is_listed, |name| {
             let known = self.listed.get_key_value(&Name::from(name)).map(|(name, _)| name.clone());
             retired.extend(known.clone());
             known.is_some() || ever_listed.contains(&Name::from(name))

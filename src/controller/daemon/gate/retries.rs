@@ -204,7 +204,9 @@ impl Retries {
     /// Returns whether the daemon has accepted a start of producers that it still needs.
     pub(in crate::controller::daemon) fn has_ignored_start(&self) -> bool {
         self.attempts.iter().any(|(subject, attempt)| {
-            matches!(subject, Subject::ProducersStarted(_)) && attempt.is_needed && attempt.was_accepted
+            matches!(subject, Subject::ProducersStarted(_) | Subject::ProducerTimers(_))
+                && attempt.is_needed
+                && attempt.was_accepted
         })
     }
 
