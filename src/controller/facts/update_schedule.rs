@@ -12,7 +12,7 @@ pub(in crate::controller) use self::exact::ExactTiming;
 pub(crate) use self::intervals::Due;
 pub(in crate::controller) use self::intervals::Intervals;
 use super::workload::{move_work, tick_work};
-use crate::config::model::{Fetch, Relations, SetIdentity, Ticks, Updater, UpdaterMode};
+use crate::config::model::{Fetch, Relations, Schedules, SetIdentity, Ticks, Updater, UpdaterMode};
 use crate::desired::IndexedCluster;
 use crate::ldmsd::timing::{FETCH_TIME, SETTLING_TIME, TICK_TIME};
 use crate::util::time::fraction;
@@ -59,9 +59,7 @@ pub(in crate::controller) struct UpdateSchedule {
 
 impl UpdateSchedule {
     pub(in crate::controller) fn of(site: &IndexedCluster) -> UpdateSchedule {
-        let in_step = site.cluster.updaters_in_step(&site.relations);
-        let fetches = site.cluster.fetches(&site.relations);
-        let pushes = site.cluster.pushes(&site.relations);
+        let Schedules { in_step, fetches, pushes, .. } = site.cluster.schedules(&site.relations);
         let mut schedule = UpdateSchedule::default();
         for (name, group) in &site.cluster.groups {
             let mut downstream = site.groups_downstream_of(&group.aggregators);

@@ -7,7 +7,7 @@ use crate::config::yaml::places::ClusterPart;
 pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
     let mut cluster = cluster.clone();
     cluster.omit_displaced_offsets(relations);
-    for found in cluster.collisions(relations) {
+    for found in cluster.schedules(relations).collisions {
         let message = format!("this updater {}", found.describe());
         let position = report
             .position_of(&ClusterPart::Offset(found.updater.clone()))

@@ -48,7 +48,7 @@ impl ExactTiming {
         levels: 1,
     };
 
-    /// `downstream` lists all groups that the sets of `name` reach. `in_step` is from `Cluster::updaters_in_step`.
+    /// `downstream` lists all groups that the sets of `name` reach. `in_step` is from `Cluster::schedules`.
     pub(super) fn of(
         site: &IndexedCluster,
         name: &Name,

@@ -116,7 +116,7 @@ impl TimedUpdater {
 impl Intervals {
     pub(super) const NONE: Intervals = Intervals(Vec::new());
 
-    /// `fetches` is from `Cluster::fetches`.
+    /// `fetches` is from `Cluster::schedules`.
     pub(super) fn of(
         site: &IndexedCluster,
         group: &AggregatorGroup,
