@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use tracing::debug;
 
+use super::evidence::Evidence;
 use super::paths::{self, MAX_RETRY_PAUSE, Passage, Path};
 use super::scouting::Scouting;
+use super::verdicts::Delivery;
 use crate::config::model::{AggregatorGroup, Producer};
 use crate::controller::group::plan::PlanContext;
 use crate::util::{MonoTime, Name};
@@ -47,6 +49,8 @@ pub(super) struct Blockage {
     /// The samples are pushed over the blocked connection. No fetch then hangs, and only its closing shows the fault.
     pub(super) is_pushed: bool,
     pub(super) peer_state: PeerState,
+    /// About the `peer`, as of the latest check.
+    pub(super) evidence: Evidence,
     /// The earlier owners, each with the neighbor that it could not reach.
     pub(super) failed: BTreeMap<Name, Name>,
     pub(super) scouting: Scouting,
@@ -105,6 +109,7 @@ impl Blockage {
             was_stuck: false,
             is_pushed,
             peer_state: PeerState::Unknown,
+            evidence: Evidence::default(),
             failed: BTreeMap::new(),
             scouting: Scouting::default(),
         }
@@ -170,31 +175,37 @@ impl Blockage {
         }
     }
 
-    /// Returns whether the neighbor may merely be off, so that a move is a guess.
-    pub(super) fn may_be_off(&self, context: PlanContext<'_>) -> bool {
-        !context.views.is_up(&self.peer) && !paths::is_stalled(context, &self.origin)
+    /// Returns how another member than the `origin` delivers the producer. A path that works again on the `origin` shows
+    /// only that its fault has passed.
+    pub(super) fn delivery(&self, path: &Path<'_>, evidence: Evidence) -> Option<Delivery> {
+        let view = path.view.filter(|_| path.delivers() && self.owner != self.origin)?;
+        Some(Delivery {
+            is_by_scout: self.scouting.has_moved_last(),
+            is_prompt: paths::connected_at(view) <= self.turn_since + PROMPT_CONNECTION,
+            has_just_advertised: view
+                .advertising_since
+                .is_some_and(|since| self.turn_since < since + PROMPT_CONNECTION),
+            origin_is_stalled: evidence.origin_is_stalled,
+        })
     }
 
-    /// A path that works again on the `origin` shows only that its fault has passed. So may that of a scout.
-    pub(super) fn is_cured_by_move(&self, path: &Path<'_>) -> bool {
-        self.owner != self.origin
-            && !self.scouting.has_moved_last()
-            && path.delivers()
-            && path.view.is_some_and(|view| paths::connected_at(view) <= self.turn_since + PROMPT_CONNECTION)
+    /// Takes in a check, with the `evidence` about the neighbor in `path`. Returns whether the blockage continues.
+    pub(super) fn record(&mut self, path: &Path<'_>, evidence: Evidence, context: PlanContext<'_>) -> bool {
+        let origin = self.origin.clone();
+        let continues = self.advance(path, evidence, context);
+        // A path that is not blocked now can have another neighbor, and a relapse gives the blockage another origin.
+        self.evidence = if self.peer == *path.peer && self.origin == origin {
+            evidence
+        } else {
+            Evidence::gather(context, Some(&self.peer), path.view.filter(|_| self.peer == *path.peer), &self.origin)
+        };
+        continues
     }
 
-    /// Returns whether an advertiser had only just reached its owner when that got its turn.
-    pub(super) fn has_just_advertised(&self, path: &Path<'_>) -> bool {
-        path.view
-            .and_then(|view| view.advertising_since)
-            .is_some_and(|since| self.turn_since < since + PROMPT_CONNECTION)
-    }
-
-    /// Returns whether the blockage continues.
-    pub(super) fn record(&mut self, path: &Path<'_>, context: PlanContext<'_>) -> bool {
+    fn advance(&mut self, path: &Path<'_>, evidence: Evidence, context: PlanContext<'_>) -> bool {
         let now = context.now.mono;
         self.scouting.count_connection(context.views.running(&self.owner, &self.producer), self.since);
-        if path.has_sign_of_life(context) {
+        if !evidence.has_no_sign_of_life() {
             self.peer_state = PeerState::Seen;
         } else if self.peer_state == PeerState::Unknown
             && !self.failed.is_empty()
@@ -258,7 +269,9 @@ mod tests {
 
     /// Returns whether the blockage continues.
     fn check(blockage: &mut Blockage, passage: Passage, second: u64) -> bool {
-        with_path(&blockage.peer.clone(), passage, second, |path, context| blockage.record(path, context))
+        with_path(&blockage.peer.clone(), passage, second, |path, context| {
+            blockage.record(path, Evidence::gather(context, Some(path.peer), path.view, &blockage.origin), context)
+        })
     }
 
     fn blocked_at_100(peer: &str) -> Blockage {
@@ -304,10 +317,10 @@ mod tests {
     }
 
     #[test]
-    fn only_a_prompt_substitute_proves_the_fault_of_the_earlier_owner() {
+    fn substitute_is_prompt_if_it_connects_within_five_seconds() {
         let blockage = moved_at_120("s-1");
-        let is_proof = |second| with_path("s-1", Open, second, |path, _| blockage.is_cured_by_move(path));
-        assert_eq!([125, 126].map(is_proof), [true, false]);
+        let delivery = |second| with_path("s-1", Open, second, |path, _| blockage.delivery(path, Evidence::default()));
+        assert_eq!([125, 126].map(|second| delivery(second).unwrap().is_prompt), [true, false]);
     }
 
     #[test]

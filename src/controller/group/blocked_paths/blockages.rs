@@ -5,9 +5,12 @@ use std::collections::{BTreeMap, HashSet};
 use tracing::debug;
 
 use super::blockage::{Blockage, PeerState, SEARCH_TIME};
+use super::evidence::Evidence;
 use super::paths::{self, Outlets, Passage, Path};
 use super::scouting::Rounds;
+use super::stays::{Stay, Stays};
 use super::suspects::Suspects;
+use super::verdicts::{self, Blame, Cure, Delivery, Failure, Life, Presence};
 use crate::controller::group::failed_moves::RETRY_PAUSE;
 use crate::controller::group::plan::{Interruption, PlanContext};
 use crate::controller::group::state::GroupState;
@@ -24,74 +27,102 @@ pub(in crate::controller::group) struct Blockages {
     once_connected: HashSet<Name>,
 }
 
+/// What a check has found for the whole group.
+struct Survey<'a> {
+    context: PlanContext<'a>,
+    /// The producers that lose nothing, because their previous owner still delivers them.
+    covered: HashSet<&'a Name>,
+    /// The members that reach any of their producers.
+    connected: HashSet<&'a Name>,
+}
+
+/// A member that has failed to reach a neighbor for a producer, which another member now delivers.
+struct Culprit {
+    member: Name,
+    producer: Name,
+    peer: Name,
+    blame: Blame,
+}
+
 impl Blockages {
-    /// Takes in the current views. Returns whether the group needs a plan.
-    pub(super) fn update(&mut self, state: &mut GroupState, context: PlanContext<'_>) -> bool {
-        let mut previous = std::mem::take(&mut self.current);
-        let held = previous.values().filter(|blockage| blockage.holds_producer()).count();
+    /// Takes in the current views. Returns whether the group needs a plan, and the blocked producers that it does not follow.
+    pub(super) fn update(&mut self, state: &mut GroupState, context: PlanContext<'_>) -> (bool, Stays) {
+        let holding = |blockages: &Blockages| blockages.current.values().filter(|each| each.holds_producer()).count();
+        let held = holding(self);
         // A trial that is due waits for the end of the probation.
-        let awaiting_trial: Vec<Name> = previous
-            .keys()
-            .filter(|producer| state.homes.get(*producer).is_some_and(|home| state.failed.detours.bypasses(home)))
-            .cloned()
-            .collect();
+        let has_bypassed_home =
+            |producer: &&Name| state.homes.get(*producer).is_some_and(|home| state.failed.detours.bypasses(home));
+        let awaiting_trial: Vec<Name> = self.current.keys().filter(has_bypassed_home).cloned().collect();
+
+        let (culprits, unfollowed) = self.check_producers(state, context);
+        for Culprit { member, producer, peer, blame } in culprits {
+            match blame {
+                Blame::Proven => state.failed.detours.add(&member, &producer, &peer, context.now.mono + RETRY_PAUSE),
+                Blame::Unproven => state.failed.detours.add_unproven(&member, &producer, &peer, context.now.mono),
+            }
+        }
+        self.suspects.judge(state, context);
+        let needs_plan = holding(self) < held
+            || awaiting_trial.iter().any(|producer| !self.contains(producer))
+            || self.may_move(state, context)
+            || self.is_scouting_due(state, context);
+        (needs_plan, unfollowed)
+    }
+
+    /// Begins, continues or ends the blockage of each producer.
+    fn check_producers(&mut self, state: &GroupState, context: PlanContext<'_>) -> (Vec<Culprit>, Stays) {
+        let mut previous = std::mem::take(&mut self.current);
         let outlets: Outlets<'_> =
             context.up().filter_map(|(name, _)| Some((name, paths::outlet(context, name)?))).collect();
-        let covered = covered_producers(state, context, &outlets, &previous);
-        let connected: HashSet<&Name> =
-            context.up().map(|(name, _)| name).filter(|name| paths::reaches_any(context, name)).collect();
-        let mut cured = Vec::new();
+        let survey = Survey {
+            context,
+            covered: covered_producers(state, context, &outlets, &previous),
+            connected: context.up().map(|(name, _)| name).filter(|name| paths::reaches_any(context, name)).collect(),
+        };
+        let (mut culprits, mut unfollowed) = (Vec::new(), Stays::new());
         for (producer, owner) in state.owners() {
             let known = previous.remove(producer);
             let Some(path) = Path::of(context, &outlets, producer, owner) else { continue };
             if path.view.is_some_and(|view| view.is_connected) && !self.once_connected.contains(producer) {
                 self.once_connected.insert(producer.clone());
             }
-            // On a member that is cut off, an earlier attempt to connect can keep the producer from starting.
-            let is_known_cut =
-                || state.failed.detours.of(owner).is_some_and(|detour| detour.peers.contains_key(producer));
-            let is_followed =
-                known.is_some() || (path.passage == Passage::Blocked && (path.view.is_some() || is_known_cut()));
-            if !is_followed {
+            let is_known_cut = state.failed.detours.of(owner).is_some_and(|detour| detour.peers.contains_key(producer));
+            if known.is_none() && !verdicts::is_followed(path.passage, path.view.is_some(), is_known_cut) {
                 continue;
             }
-            let has_history =
-                known.as_ref().is_some_and(|known| known.peer_state != PeerState::Unknown || !known.failed.is_empty());
-            // A daemon without a sign of life is probably off, unless its owner reaches no other either.
-            let is_off = !has_history && !path.has_sign_of_life(context) && connected.contains(owner);
-            let is_covered = covered.contains(producer);
+
+            let origin = known.as_ref().map_or(owner, |known| &known.origin);
+            let evidence = Evidence::gather(context, Some(path.peer), path.view, origin);
+            let presence = self.life_of(producer, owner, known.as_ref(), evidence, &survey).presence();
+            let is_covered = survey.covered.contains(producer);
             let loses_nothing = is_covered || !paths::may_have_samples(context, producer);
-            // Scouts search for a daemon that was never seen only for as long as its first owner may be at fault.
-            let has_cleared_owner = known.as_ref().is_some_and(|known| {
-                known.peer_state == PeerState::Off && connected.contains(&known.origin) && !known.scouting.is_visiting()
-            });
-            if ((is_off || has_cleared_owner) && !self.once_connected.contains(producer)) || loses_nothing {
+            if loses_nothing || presence == Presence::NeverSeen {
+                unfollowed.push((producer.clone(), if loses_nothing { Stay::LosesNothing } else { Stay::NeverSeen }));
                 if let Some(blockage) = known {
                     self.end(blockage, is_covered, state, context);
                 }
                 continue;
             }
+
             let mut blockage = known.unwrap_or_else(|| Blockage::new(producer, owner, &path, context));
-            if is_off {
+            if presence == Presence::Off {
                 blockage.peer_state = PeerState::Off;
             }
             blockage.follow_owner(context, owner);
-            if blockage.is_cured_by_move(&path) {
-                // An unmanaged daemon that has closed its connection may have restarted just in time for the substitute.
-                // The handover back to its owner then decides.
-                let mut at_fault = blockage.failed.clone();
-                at_fault.retain(|owner, peer| {
-                    blockage.was_stuck || context.views.is_up(peer) || !connected.contains(owner)
-                });
-                if blockage.has_just_advertised(&path) {
-                    at_fault.keys().for_each(|member| self.suspects.add(member, producer, context.now.mono));
-                } else {
-                    cured.push((producer.clone(), at_fault));
+            match blockage.delivery(&path, evidence).map(Delivery::cure) {
+                Some(Cure::ByMove) => culprits.extend(survey.culprits(&blockage)),
+                Some(Cure::Deferred) => {
+                    survey
+                        .culprits(&blockage)
+                        .for_each(|each| self.suspects.add(&each.member, producer, context.now.mono));
                 }
-            } else if path.delivers() && *owner != blockage.origin && paths::is_stalled(context, &blockage.origin) {
-                cured.push((producer.clone(), [(blockage.origin.clone(), path.peer.clone())].into()));
+                Some(Cure::OfStall) => {
+                    let (member, peer) = (blockage.origin.clone(), path.peer.clone());
+                    culprits.push(Culprit { member, producer: producer.clone(), peer, blame: Blame::Proven });
+                }
+                Some(Cure::Inconclusive) | None => {}
             }
-            if blockage.record(&path, context) {
+            if blockage.record(&path, evidence, context) {
                 self.current.insert(producer.clone(), blockage);
             } else {
                 self.end(blockage, false, state, context);
@@ -100,21 +131,28 @@ impl Blockages {
         if self.once_connected.len() > state.owners().len() {
             self.once_connected.retain(|producer| state.owners().contains_key(producer));
         }
-        for (producer, failed) in cured {
-            for (aggregator, peer) in failed {
-                let is_collector = context.daemon_of(&producer) != Some(&peer);
-                if is_collector || context.views.is_up(&peer) || paths::is_stalled(context, &aggregator) {
-                    state.failed.detours.add(&aggregator, &producer, &peer, context.now.mono + RETRY_PAUSE);
-                } else {
-                    state.failed.detours.add_unproven(&aggregator, &producer, &peer, context.now.mono);
-                }
-            }
+        (culprits, unfollowed)
+    }
+
+    fn life_of(
+        &self,
+        producer: &Name,
+        owner: &Name,
+        known: Option<&Blockage>,
+        evidence: Evidence,
+        survey: &Survey<'_>,
+    ) -> Life {
+        Life {
+            has_no_sign: evidence.has_no_sign_of_life(),
+            has_history: known.is_some_and(|known| known.peer_state != PeerState::Unknown || !known.failed.is_empty()),
+            was_ever_connected: self.once_connected.contains(producer),
+            owner_reaches_others: survey.connected.contains(owner),
+            has_cleared_origin: known.is_some_and(|known| {
+                known.peer_state == PeerState::Off
+                    && survey.connected.contains(&known.origin)
+                    && !known.scouting.is_visiting()
+            }),
         }
-        self.suspects.judge(state, context);
-        self.current.values().filter(|blockage| blockage.holds_producer()).count() < held
-            || awaiting_trial.iter().any(|producer| !self.contains(producer))
-            || self.may_move(state, context)
-            || self.is_scouting_due(state, context)
     }
 
     fn end(&mut self, blockage: Blockage, is_covered: bool, state: &GroupState, context: PlanContext<'_>) {
@@ -196,7 +234,23 @@ impl Blockages {
     }
 }
 
-/// Returns the producers that lose nothing, because their previous owner still delivers them.
+impl Survey<'_> {
+    /// Returns those earlier owners of a cured producer that are to blame.
+    fn culprits(&self, blockage: &Blockage) -> impl Iterator<Item = Culprit> {
+        blockage.failed.iter().filter_map(|(member, peer)| {
+            let failure = Failure {
+                was_stuck: blockage.was_stuck,
+                peer_responds: self.context.views.is_up(peer),
+                peer_is_collector: self.context.daemon_of(&blockage.producer) != Some(peer),
+                member_reaches_others: self.connected.contains(member),
+                member_is_stalled: paths::is_stalled(self.context, member),
+            };
+            let (blame, producer) = (failure.blame()?, blockage.producer.clone());
+            Some(Culprit { member: member.clone(), producer, peer: peer.clone(), blame })
+        })
+    }
+}
+
 fn covered_producers<'s>(
     state: &'s GroupState,
     context: PlanContext<'s>,

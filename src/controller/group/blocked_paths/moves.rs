@@ -7,11 +7,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tracing::debug;
-
 use super::blockage::{Blockage, CONFIRMATION, PeerState};
 use super::blockages::Blockages;
 use super::paths;
+use super::stays::{Stay, Stays};
 use super::witnesses::Witness;
 use crate::controller::group::assignments;
 use crate::controller::group::failed_moves::KnownCuts;
@@ -44,10 +43,11 @@ impl Blockages {
         candidates: &[Candidate],
         takeovers: &Takeovers,
         outcome: &mut PlanOutcome,
-    ) {
+    ) -> Stays {
         let now = context.now.mono;
         let (mut moves, mut peers) = (Moves::default(), BTreeMap::new());
-        for (producer, to) in self.choose_moves(state, context, candidates, takeovers, outcome) {
+        let (chosen, stays) = self.choose_moves(state, context, candidates, takeovers, outcome);
+        for (producer, to) in chosen {
             let Some(blockage) = self.current.get_mut(&producer) else { continue };
             let from = &blockage.owner;
             state.failed.detours.on_failed_turn(from, &producer, now);
@@ -63,9 +63,10 @@ impl Blockages {
             outcome.boost_first_start(&moving.to, moving.producers.clone());
             outcome.events.push(BlockedProducersMoved { group: context.name.clone(), moving, peers }.into());
         }
+        stays
     }
 
-    /// Returns the next owner of each overdue producer that has one.
+    /// Returns the next owner of each overdue producer that has one, and why the other producers stay.
     fn choose_moves<'c>(
         &self,
         state: &GroupState,
@@ -73,47 +74,54 @@ impl Blockages {
         candidates: &'c [Candidate],
         takeovers: &Takeovers,
         outcome: &mut PlanOutcome,
-    ) -> Vec<(Name, &'c Name)> {
+    ) -> (Vec<(Name, &'c Name)>, Stays) {
         let cuts = state.failed.known_cuts(context);
-        let mut overdue = Vec::new();
+        let (mut overdue, mut stays) = (Vec::new(), Stays::new());
         for blockage in self.current.values() {
             match blockage.next_move_at(context, &cuts) {
-                Some(time) if time <= context.now.mono => overdue.push(blockage),
-                later => outcome.requeue_by(later),
+                Ok(time) if time <= context.now.mono => overdue.push(blockage),
+                later => {
+                    outcome.requeue_by(later.as_ref().ok().copied());
+                    stays.push((blockage.producer.clone(), later.err().unwrap_or(Stay::TurnLasts)));
+                }
             }
         }
         if overdue.is_empty() {
-            return Vec::new();
+            return (Vec::new(), stays);
         }
         let witnesses = self.witnesses(state, context, candidates);
         let mut substitutes = Substitutes::of(state);
         let mut guests = self.guests(state, context);
         let mut moves = Vec::new();
-        for blockage @ Blockage { producer, owner, .. } in overdue {
+        for blockage @ Blockage { producer, .. } in overdue {
             let mut choose =
                 |members: Vec<&'c Candidate>| substitutes.choose(producer, members.into_iter(), state, context);
-            let next = if takeovers.retries(producer, context) {
-                Err("its failover chooses the next member")
-            } else if blockage.has_moves_left(context) {
+            let mut search = || {
+                if takeovers.retries(producer, context) {
+                    return Err(Stay::InFailover);
+                }
+                blockage.check_moves_left(context)?;
                 let mut untried = blockage.untried(&witnesses, context, candidates);
-                untried.retain(|each| !blockage.may_be_off(context) || guests.has_room(&each.name, producer, state));
-                choose(untried)
-                    .inspect(|to| guests.add(to, producer, state))
-                    .ok_or("no untried member has kept delivering and has room")
-            } else {
-                Err("its search is over")
+                if untried.is_empty() {
+                    return Err(Stay::NoWitness);
+                }
+                if blockage.evidence.is_silent_without_cause() {
+                    untried.retain(|each| guests.has_room(&each.name, producer, state));
+                }
+                let stay = if untried.is_empty() { Stay::NoRoom } else { Stay::NoSubstitute };
+                choose(untried).inspect(|to| guests.add(to, producer, state)).ok_or(stay)
             };
-            match next.or_else(|reason| choose(blockage.fallbacks(candidates, &cuts)).ok_or(reason)) {
+            match search().or_else(|stay| choose(blockage.fallbacks(candidates, &cuts)).ok_or(stay)) {
                 Ok(to) => moves.push((producer.clone(), to)),
-                Err(reason) => debug!("{producer} stays on {owner}: {reason}, and no better member can take it"),
+                Err(stay) => stays.push((producer.clone(), stay)),
             }
         }
-        moves
+        (moves, stays)
     }
 
     pub(super) fn may_move(&self, state: &GroupState, context: PlanContext<'_>) -> bool {
         let cuts = state.failed.known_cuts(context);
-        self.current.values().any(|blockage| blockage.next_move_at(context, &cuts).is_some())
+        self.current.values().any(|blockage| blockage.next_move_at(context, &cuts).is_ok())
     }
 
     pub(in crate::controller::group) fn next_survey_at(&self, now: MonoTime) -> Option<MonoTime> {
@@ -123,29 +131,37 @@ impl Blockages {
 }
 
 impl Blockage {
-    /// Returns when the owner's turn ends; `None` if its path is not blocked now, or no move is left that could help.
-    pub(super) fn next_move_at(&self, context: PlanContext<'_>, cuts: &KnownCuts<'_>) -> Option<MonoTime> {
+    /// Returns when the owner's turn ends, or why no move could help.
+    pub(super) fn next_move_at(&self, context: PlanContext<'_>, cuts: &KnownCuts<'_>) -> Result<MonoTime, Stay> {
         if paths::is_stalled(context, &self.peer) {
-            return None;
+            return Err(Stay::PeerStalled(self.peer.clone()));
         }
-        let confirmed_at = self.blocked_since().filter(|_| !self.scouting.is_visiting())? + CONFIRMATION;
-        let turn = if cuts.separate(&self.owner, &self.producer) {
-            TURN.initial
-        } else if self.has_moves_left(context) {
-            let turn = TURN.delay(u32::try_from(self.failed.len()).unwrap_or(u32::MAX).max(1));
-            if self.is_other_level_suspected(context) { turn + PRECEDENCE } else { turn }
-        } else if self.owes_return() {
-            TURN.initial
-        } else {
-            return None;
+        if self.scouting.is_visiting() {
+            return Err(Stay::Visiting);
+        }
+        let confirmed_at = self.blocked_since().ok_or(Stay::NotBlocked)? + CONFIRMATION;
+        let turn = match self.check_moves_left(context) {
+            _ if cuts.separate(&self.owner, &self.producer) => TURN.initial,
+            Ok(()) => {
+                let turn = TURN.delay(u32::try_from(self.failed.len()).unwrap_or(u32::MAX).max(1));
+                if self.is_other_level_suspected(context) { turn + PRECEDENCE } else { turn }
+            }
+            Err(_) if self.owes_return() => TURN.initial,
+            Err(stay) => return Err(stay),
         };
-        Some(confirmed_at.max(self.turn_since + turn))
+        Ok(confirmed_at.max(self.turn_since + turn))
     }
 
-    fn has_moves_left(&self, context: PlanContext<'_>) -> bool {
-        let may_be_off = !context.views.is_up(&self.peer);
-        let max_moves = if may_be_off { 1 } else { context.group.aggregators.len() - 1 };
-        self.failed.len() < max_moves && self.peer_state != PeerState::Off
+    fn check_moves_left(&self, context: PlanContext<'_>) -> Result<(), Stay> {
+        if self.peer_state == PeerState::Off {
+            return Err(Stay::CountsAsOff);
+        }
+        let (max_moves, stay) = if self.evidence.is_silent() {
+            (1, Stay::TriedOnce)
+        } else {
+            (context.group.aggregators.len() - 1, Stay::TriedAll)
+        };
+        if self.failed.len() < max_moves { Ok(()) } else { Err(stay) }
     }
 
     fn owes_return(&self) -> bool {
@@ -165,7 +181,8 @@ impl Blockage {
             && (context.site.group_of(&self.peer).is_some()
                 || paths::delivering(context, &self.owner).next().is_none());
         // The first members to recover from a common outage would get all nodes that are still off. Scouts find those.
-        let is_left_to_scouts = self.may_be_off(context) && !assignments::always_names_producers(context);
+        let is_left_to_scouts =
+            self.evidence.is_silent_without_cause() && !assignments::always_names_producers(context);
         let qualified = witnesses.iter().filter(|witness| {
             if is_left_to_scouts && !witness.candidate.is_drained {
                 witness.has_delivered_since(self.since, context.now.mono)

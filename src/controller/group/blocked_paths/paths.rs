@@ -79,10 +79,6 @@ impl<'a> Path<'a> {
     pub(super) fn delivers(&self) -> bool {
         self.passage == Passage::Open && self.view.is_some_and(|view| view.ready > 0)
     }
-
-    pub(super) fn has_sign_of_life(&self, context: PlanContext<'_>) -> bool {
-        context.views.is_up(self.peer) || self.view.is_some_and(|view| view.connection_since.is_some())
-    }
 }
 
 /// Judges the connection from an aggregator to the daemon `source`; `None` unless it is meant to carry samples.

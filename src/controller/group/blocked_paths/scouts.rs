@@ -17,6 +17,7 @@ use super::blockages::Blockages;
 use super::moves::TURN;
 use super::paths;
 use super::scouting::{Place, Purpose, Rounds};
+use super::stays::{Stay, Stays};
 use super::witnesses::Witness;
 use crate::controller::group::assignments;
 use crate::controller::group::failed_moves::{KnownCuts, RETRY_PAUSE};
@@ -51,8 +52,8 @@ impl Blockages {
         candidates: &[Candidate],
         takeovers: &Takeovers,
         outcome: &mut PlanOutcome,
-    ) {
-        let now = context.now.mono;
+    ) -> Stays {
+        let (now, mut stays) = (context.now.mono, Stays::new());
         self.call_followers();
         self.drop_needless_requests(context);
         if self.is_scouting_due(state, context) {
@@ -60,7 +61,7 @@ impl Blockages {
             let mut free = self.free_producers(state, context);
             free.retain(|producer| !takeovers.is_trying(producer, context));
             self.begin_rounds(&free, &witnesses, context);
-            self.move_scouts(&free, &witnesses, state, context, candidates);
+            stays = self.move_scouts(&free, &witnesses, state, context, candidates);
         }
         let cuts = state.failed.known_cuts(context);
         for blockage in self.current.values().filter(|each| !each.is_on_probation()) {
@@ -69,6 +70,7 @@ impl Blockages {
             let fallback = if is_busy { RETRY_INTERVAL } else { blockage.round_pause(now) };
             outcome.requeue_by(next.unwrap_or(now + fallback));
         }
+        stays
     }
 
     pub(super) fn is_scouting_due(&self, state: &GroupState, context: PlanContext<'_>) -> bool {
@@ -166,8 +168,8 @@ impl Blockages {
         state: &mut GroupState,
         context: PlanContext<'_>,
         candidates: &[Candidate],
-    ) {
-        let now = context.now.mono;
+    ) -> Stays {
+        let (now, mut stays) = (context.now.mono, Stays::new());
         let mut substitutes = Substitutes::of(state);
         let mut tried_at = self.latest_visits();
         let is_following = |each: &&Blockage| {
@@ -180,10 +182,10 @@ impl Blockages {
             let Some(each) = self.current.get_mut(producer) else { continue };
             let sender = each.sender().clone();
             let order = each.scouting.order.take();
-            if let Some(purpose) = order.clone().or_else(|| each.overdue_visit(witnesses, context)) {
+            let stay = if let Some(purpose) = order.clone().or_else(|| each.overdue_visit(witnesses, context)) {
                 let is_follower = matches!(purpose, Purpose::Follow(_));
                 // In a boot, a scout delivers merely because the attempts of its sender are in TCP's backoff.
-                let is_guess = purpose != Purpose::Request && each.may_be_off(context);
+                let is_guess = purpose != Purpose::Request && each.evidence.is_silent_without_cause();
                 let (held, mut hosts): (Vec<&Candidate>, Vec<&Candidate>) =
                     each.hosts(&purpose, witnesses, context).partition(|host| {
                         paths::is_stopping(context, &host.name, producer)
@@ -206,16 +208,22 @@ impl Blockages {
                     continue;
                 }
                 each.scouting.order = order.filter(|_| !held.is_empty());
-            }
+                if held.is_empty() { Stay::NoHost } else { Stay::HostsBusy }
+            } else if each.hosts(&Purpose::Round, witnesses, context).next().is_none() {
+                Stay::NoHost
+            } else {
+                Stay::AwaitsRound
+            };
             if !each.scouting.is_visiting() {
-                continue;
-            }
-            if candidates.iter().any(|member| member.name == sender && member.readiness().is_spare()) {
+                stays.push((producer.clone(), stay));
+            } else if candidates.iter().any(|member| member.name == sender && member.readiness().is_spare()) {
                 each.move_quietly(&sender, Place::Back, state, now);
             } else {
                 each.scouting.place = Place::Back;
+                stays.push((producer.clone(), Stay::SenderUnavailable(sender)));
             }
         }
+        stays
     }
 
     /// Returns when a producer of each sender has last visited each other member.
@@ -258,7 +266,7 @@ impl Blockage {
         }
         let others = context.up().map(|(name, _)| name).filter(|name| !context.drains.is_drained(name));
         let others: Vec<&Name> = others.filter(|name| **name != self.owner).collect();
-        let overdue_at = others.iter().filter_map(|member| self.overdue_at(member, context));
+        let overdue_at = others.iter().filter_map(|member| self.overdue_at(member));
         let due_at = overdue_at.fold(self.next_round_at(rounds, context.now.mono), MonoTime::min);
         (!others.is_empty()).then(|| due_at.max(free_at))
     }
@@ -273,14 +281,14 @@ impl Blockage {
         rounds.0.get(&pause).map_or(rested_at, |time| rested_at.max(*time + pause))
     }
 
-    fn overdue_at(&self, member: &Name, context: PlanContext<'_>) -> Option<MonoTime> {
+    fn overdue_at(&self, member: &Name) -> Option<MonoTime> {
         let visited_at = self.scouting.visited_at.get(member).copied().unwrap_or(self.since);
-        context.views.is_up(&self.peer).then(|| visited_at + LONGEST_WAIT)
+        self.evidence.responds.then(|| visited_at + LONGEST_WAIT)
     }
 
     fn overdue_visit(&self, witnesses: &[Witness<'_>], context: PlanContext<'_>) -> Option<Purpose> {
         let is_overdue = |host: &&Candidate| {
-            self.overdue_at(&host.name, context).is_some_and(|time| time <= context.now.mono)
+            self.overdue_at(&host.name).is_some_and(|time| time <= context.now.mono)
                 && !paths::is_stopping(context, &host.name, &self.producer)
         };
         self.reachable_hosts(witnesses, context).find(is_overdue).map(|host| Purpose::Overdue(host.name.clone()))

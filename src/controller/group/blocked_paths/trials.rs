@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::blockages::Blockages;
 use super::paths::{self, MAX_RETRY_PAUSE, Passage, blocked_collector};
+use super::stays::{Stay, Stays};
 use crate::controller::facts::finding::Finding;
 use crate::controller::group::failed_moves::KnownCuts;
 use crate::controller::group::failed_moves::detours::Detour;
@@ -79,17 +80,21 @@ pub(in crate::controller::group) fn divert(
     context: PlanContext<'_>,
     candidates: &[Candidate],
     outcome: &mut PlanOutcome,
-) {
+) -> Stays {
     let (cuts, now) = (state.failed.known_cuts(context), context.now.mono);
     let mut substitutes = None;
-    new_owners.retain(|producer, to| {
+    let mut check_move = |producer: &Name, to: &mut Name| {
         let owner = state.owners().get(producer).filter(|owner| context.views.is_up(owner));
         let may_stay = owner.is_some_and(|owner| !context.drains.is_drained(owner));
         let Some(detour) = cuts.detour_for(to, producer) else {
             // A drained member that is the last resort gets the time to connect.
             let tried_until = owner.and(blockages.tried_until(producer)).filter(|time| now < *time);
             outcome.requeue_by(tried_until);
-            return !(blockages.holds(producer, to) && (may_stay || tried_until.is_some()));
+            return match blockages.holds(producer, to) {
+                true if may_stay => Err(Stay::InSearch(to.clone())),
+                true if tried_until.is_some() => Err(Stay::SubstituteConnects(to.clone())),
+                _ => Ok(()),
+            };
         };
         if !may_stay {
             let others = candidates.iter().filter(|each| {
@@ -99,25 +104,34 @@ pub(in crate::controller::group) fn divert(
                 substitutes.get_or_insert_with(|| Substitutes::of(state)).choose(producer, others, state, context)
             {
                 to.clone_from(other);
-                return true;
+                return Ok(());
             }
         }
         let is_paused = now < detour.trial_at;
         if is_paused {
             outcome.requeue_by(detour.trial_at);
         }
-        let Some(owner) = owner else { return true };
-        let is_held = blockages.is_searching(producer)
-            || (cuts.cut_off.contains(to) && blockages.contains(producer))
-            || would_stay_idle(&cuts, context, to, producer);
-        // If the substitute has failed altogether, a repaired member has the only path.
-        let is_stranded = || {
-            blockages.is_unreached(producer, now)
-                && detour.peers.contains_key(producer)
-                && paths::delivering(context, owner).next().is_none()
+        let Some(owner) = owner else { return Ok(()) };
+        let stay = if is_paused {
+            return Err(Stay::TrialNotDue(to.clone()));
+        } else if blockages.is_searching(producer) {
+            Stay::InSearch(to.clone())
+        } else if (cuts.cut_off.contains(to) && blockages.contains(producer))
+            || would_stay_idle(&cuts, context, to, producer)
+        {
+            Stay::CutOff(to.clone())
+        } else {
+            return Ok(());
         };
-        !is_paused && (!is_held || is_stranded())
-    });
+        // If the substitute has failed altogether, a repaired member has the only path.
+        let is_stranded = blockages.is_unreached(producer, now)
+            && detour.peers.contains_key(producer)
+            && paths::delivering(context, owner).next().is_none();
+        if is_stranded { Ok(()) } else { Err(stay) }
+    };
+    let mut stays = Stays::new();
+    new_owners
+        .retain(|producer, to| check_move(producer, to).map_err(|stay| stays.push((producer.clone(), stay))).is_ok());
     for (producer, owner) in state.owners().iter().filter(|_| !cuts.cut_off.is_empty()) {
         let is_connected = context.views.running(owner, producer).is_some_and(|view| view.is_connected);
         if is_connected || new_owners.contains_key(producer) || !would_stay_idle(&cuts, context, owner, producer) {
@@ -130,6 +144,7 @@ pub(in crate::controller::group) fn divert(
             new_owners.insert(producer.clone(), other.clone());
         }
     }
+    stays
 }
 
 /// Returns whether a producer is an aggregator without metric sets, and `member` is cut off. Such a producer has no

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use super::{Owed, Takeover};
 use crate::controller::facts::view::CollectionState;
+use crate::controller::group::blocked_paths::evidence::Evidence;
 use crate::controller::group::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::group::state::{Cause, GroupState, HandoverKey, Moves};
 use crate::controller::group::substitutes::Substitutes;
@@ -149,5 +150,6 @@ fn find_stall(producer: &Name, owner: &Name, deadline: MonoTime, context: PlanCo
 
 /// Returns whether nothing shows that the daemon behind a started producer is running.
 fn may_be_off(producer: &Name, owner: &Name, context: PlanContext<'_>) -> bool {
-    !context.is_managed(producer) && context.views.running(owner, producer).is_some_and(|view| !view.is_connected)
+    let connection = context.views.running(owner, producer);
+    Evidence::gather(context, context.daemon_of(producer), connection, owner).is_unmanaged_and_unconnected()
 }
