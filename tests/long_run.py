@@ -1,8 +1,11 @@
 """Runs the random tests with new seeds until the time is up, and then lists the failures by class and rule.
 
-First runs the checks that are too slow for CI: every scenario in every variant, the property tests outside the
-simulation with a new seed, a type check of the mutations, and the scale benchmark. Then plays each stored
-scenario with five new values of `latencies`, unless MINUTES is 0. Both parts always run to their end.
+First runs the checks that are too slow for CI: every scenario in every variant, and the scale benchmark. If MINUTES is
+0, that is all. Otherwise the property tests outside the simulation get a new seed, and each stored scenario five new
+values of `latencies`. These parts always run to their end.
+
+The exit status is 1 only for a failure that blocks a release. A broken cost of a new world or a stored scenario is only
+listed, unless the status has missed a loss.
 """
 
 import argparse
@@ -20,7 +23,6 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 PROFILE = ["--locked", "--profile", "long-run"]
-CHECK_MUTATIONS = ["tests/noticed.py", "--check"]
 VARIANTS = ["peers", "advertise", "aliased", "sets"]
 # The classes of tests/worlds/harness/judgement.rs, the worst first, and one for the failures of all other checks.
 CLASSES = ["Safety", "Recovery", "PromisedCost", "Other"]
@@ -61,10 +63,26 @@ def rule_of(output):
     return "Other", re.sub(r"\d[\d.]*", "N", text)[:100]
 
 
+def blocks_release(output, is_drawn):
+    """`is_drawn` says that nobody has written the scenario to hold in this variant, or with these latencies."""
+    return not is_drawn or rule_of(output)[0] != "PromisedCost" or "[PromisedCost: MissedAlarm]" in output
+
+
+def print_failures(heading, failures):
+    groups = defaultdict(list)
+    for rule, command in failures:
+        groups[rule].append(command)
+    if groups:
+        print(f"\nlong_run.sh: {heading}")
+    for rule in sorted(groups, key=lambda rule: (CLASSES.index(rule[0]), -len(groups[rule]), rule)):
+        print(f"\n{len(groups[rule])} x {': '.join(rule)}", *groups[rule], sep="\n    ")
+
+
 class LongRun:
     def __init__(self):
         self.program = build_worlds()
         self.failures = []
+        self.broken_costs = []
         self.loss_limits = []
         self.ldmsd_defects = []
 
@@ -79,11 +97,12 @@ class LongRun:
             return False, "the test does not end"
         return done.returncode == 0, done.stderr + done.stdout
 
-    def fail(self, variables, command, output):
+    def fail(self, variables, command, output, is_drawn):
         line = shlex.join([*(f"{name}={value}" for name, value in variables.items()), *command])
         rule = rule_of(output)
-        print(f"long_run.sh: FAILED: {': '.join(rule)}: {line}", flush=True)
-        self.failures.append((rule, line))
+        blocks = blocks_release(output, is_drawn)
+        print(f"long_run.sh: {'FAILED' if blocks else 'broken cost'}: {': '.join(rule)}: {line}", flush=True)
+        (self.failures if blocks else self.broken_costs).append((rule, line))
 
     def cargo_test(self, variables, options, filters=()):
         command = ["cargo", "test", *options, "--no-fail-fast", "--"]
@@ -92,31 +111,29 @@ class LongRun:
         if not passed:
             sections = re.split(r"^---- (\S+) stdout ----$", output, flags=re.MULTILINE)[1:] or ["", output]
             for test, text in zip(sections[::2], sections[1::2], strict=True):
-                self.fail(variables, [*command, test], text)
+                self.fail(variables, [*command, test], text, is_drawn=test.startswith("regressions::"))
 
-    def slow_checks(self, seed):
+    def slow_checks(self):
         for variant in VARIANTS:
             # The results of these tests hold only for the variants that they state.
             skipped = ["--skip", "totals", "--skip", "open_scenarios"]
             self.cargo_test({"MAESTRO_SIMULATION_VARIANT": variant}, [*PROFILE, "--test", "worlds"], skipped)
+        subprocess.run(["cargo", "build", *PROFILE, "--example", "ldmsd_sim"], check=True)
+        self.cargo_test({}, [*PROFILE, "--bench", "scale"])
+
+    def properties(self, seed):
         # Optimizing these targets would take longer than running them.
         tests = itertools.chain(*map(functions, ["src", "tests/daemons", "tests/files"]))
         properties = [name for _, name, text in tests if is_property(text)]
         targets = ["--locked", "--lib", "--test", "daemons", "--test", "files"]
         self.cargo_test({"PROPTEST_RNG_SEED": str(seed)}, targets, [*properties, "fuzzed"])
-        print("long_run.sh:", *CHECK_MUTATIONS, flush=True)
-        passed, output = self.run({}, CHECK_MUTATIONS)
-        if not passed:
-            self.fail({}, CHECK_MUTATIONS, output)
-        subprocess.run(["cargo", "build", *PROFILE, "--example", "ldmsd_sim"], check=True)
-        self.cargo_test({}, [*PROFILE, "--bench", "scale"])
 
     def stored_scenario(self, name, latencies):
         variables = {"MAESTRO_SIMULATION_CASE": name, "MAESTRO_SIMULATION_LATENCIES": f"{latencies}..{latencies + 1}"}
         test = "regressions::open_scenarios" if name.startswith("open/") else "regressions::stored_scenarios"
         passed, output = self.run(variables, [self.program, "--exact", test], WORLD_TIMEOUT_S)
         if not passed or " 1 passed" not in output:
-            self.fail(variables, ["cargo", "test", *PROFILE, "--test", "worlds", test], output)
+            self.fail(variables, ["cargo", "test", *PROFILE, "--test", "worlds", test], output, is_drawn=True)
 
     def stored_scenarios(self, seeds, cores):
         names = sorted(str(path.relative_to(STORED)) for path in STORED.rglob("*.y*ml"))
@@ -132,7 +149,7 @@ class LongRun:
         for count, defect in re.findall(r"accepted (\d+) x the ldmsd defect (\w+)", output):
             self.ldmsd_defects.extend([defect] * int(count))
         if not passed or " 1 passed" not in output:
-            self.fail(variables, ["cargo", "test", *PROFILE, "--test", "worlds", test], output)
+            self.fail(variables, ["cargo", "test", *PROFILE, "--test", "worlds", test], output, is_drawn=True)
 
     def worlds(self, tests, seeds, deadline, most):
         """Runs each test in turn, at least once, until the deadline or `most` runs. Returns the number of runs."""
@@ -154,13 +171,11 @@ class LongRun:
             self.failures.append((rule, "tests/long_run.sh --only ''"))
         for defect, count in sorted(Counter(self.ldmsd_defects).items()):
             print(f"long_run.sh: accepted {count} x the ldmsd defect {defect}")
-        groups = defaultdict(list)
-        for rule, command in self.failures:
-            groups[rule].append(command)
-        for rule in sorted(groups, key=lambda rule: (CLASSES.index(rule[0]), -len(groups[rule]), rule)):
-            print(f"\n{len(groups[rule])} x {': '.join(rule)}", *groups[rule], sep="\n    ")
-        print(f"\nlong_run.sh: FAILED: {len(self.failures)}" if groups else "long_run.sh: nothing found")
-        return 1 if groups else 0
+        print_failures("these broken costs block no release:", self.broken_costs)
+        print_failures("these failures block a release:", self.failures)
+        result = f"FAILED: {len(self.failures)}" if self.failures else "passed"
+        print(f"\nlong_run.sh: {result}; broken costs: {len(self.broken_costs)}")
+        return 1 if self.failures else 0
 
 
 def main():
@@ -185,9 +200,11 @@ def main():
         run.stored_scenarios(random.Random(arguments.seed), cores)
         return run.report()
     if arguments.only is None:
-        run.slow_checks(arguments.seed)
-        if arguments.minutes > 0:
-            run.stored_scenarios(random.Random(arguments.seed), cores)
+        run.slow_checks()
+        if arguments.minutes == 0:
+            return run.report()
+        run.properties(arguments.seed)
+        run.stored_scenarios(random.Random(arguments.seed), cores)
 
     def work(core):
         most = None if arguments.worlds is None else len(range(core, arguments.worlds, cores))

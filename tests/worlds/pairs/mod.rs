@@ -27,9 +27,6 @@ use crate::harness::timeline::Timeline;
 use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::Samplers;
 
-/// The environment variable that turns the comparison of costs off, for `tests/noticed.py`.
-const NO_COSTS: &str = "MAESTRO_SIMULATION_NO_COSTS";
-
 /// The stories that have shown a defect, or that a careless fix would break. A title without `/` is played in the
 /// variant of its seed.
 const ALWAYS_PLAYED: &[&str] = &[
@@ -100,7 +97,7 @@ fn check(story: &Story, recorded: Option<Cost>) -> (Option<String>, Option<(Chan
         let (judgement, cost) = try_playing(&other);
         cost.ok_or_else(|| format!("{}\n\n{}", judgement.lines().join("\n"), as_file(&other, "pair")))
     };
-    match cost.filter(|_| std::env::var_os(NO_COSTS).is_none()).map(|cost| costs::compare(recorded, cost, replay)) {
+    match cost.map(|cost| costs::compare(recorded, cost, replay)) {
         Some(Ok(change)) => (report, change),
         Some(Err(panic)) => (Some(report.unwrap_or_default() + &panic), None),
         None => (report, None),
