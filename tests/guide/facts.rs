@@ -19,9 +19,10 @@ fn readme_shows_the_small_example_unchanged() {
 
 #[test]
 fn source_paths_in_the_contributor_pages_exist() {
-    let text =
-        [include_str!("../../src/contributing/README.md"), include_str!("../../src/contributing/architecture.md")]
-            .concat();
+    let is_for_contributors =
+        |path: &Path| ["src/contributing", "tests"].iter().any(|own| path.starts_with(root().join(own)));
+    let text: String =
+        crate::pages().into_iter().filter(|(path, _)| is_for_contributors(path)).map(|(_, text)| text).collect();
     let is_path = |code: &str| !code.contains(' ') && (code.starts_with("src/") || code.starts_with("tests/"));
     let paths: Vec<String> = Parser::new(&text)
         .filter_map(|event| match event {

@@ -1,8 +1,7 @@
 //! Tests the control loop against simulated daemons on a virtual clock. Each simulation is called a world. The scenario
 //! of a random world is drawn from a seed before the world runs.
 //!
-//! - `MAESTRO_SIMULATION_SEEDS=5000 cargo test --profile long-run --test worlds random` runs more seeds.
-//! - `MAESTRO_SIMULATION_SEED=42 MAESTRO_SIMULATION_TRACE=1` runs one seed and prints a trace.
+//! `README.md` explains how to select, trace and judge them.
 
 mod balancing;
 mod busy;

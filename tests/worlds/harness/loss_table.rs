@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::world::SECOND_US;
 
 const PAGE: &str = include_str!("../../../src/guide/failover.md");
-const RARER_LOSSES: &str = include_str!("../../../src/contributing/README.md");
+const RARER_LOSSES: &str = include_str!("../README.md");
 
 /// The rows of the table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,5 +1,5 @@
 //! Holds the lost and doubled samples of each episode against the manual: the table in failover.md for one event on
-//! prompt daemons, and "Rarer losses" in src/contributing for the cases that it lists. Other episodes have no limit here.
+//! prompt daemons, and "Rarer losses" in tests/worlds/README.md for the cases that it lists. Other episodes have no limit here.
 
 use super::bystanders::is_bystander;
 use super::episodes::Cause;

@@ -1,4 +1,4 @@
-//! Rows of "Rarer losses" in src/contributing that the oracle of the random worlds does not recognize.
+//! Rows of "Rarer losses" in tests/worlds/README.md that the oracle of the random worlds does not recognize.
 
 use maestro::simulation::daemon::LdmsVersion;
 
