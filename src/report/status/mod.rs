@@ -9,7 +9,6 @@ mod conditions;
 mod containers;
 pub(crate) mod daemon_detail;
 pub(crate) mod exempted;
-mod findings;
 mod group;
 mod hold;
 mod join;
@@ -90,7 +89,6 @@ pub struct Status {
     pub ages: BTreeMap<Name, Vec<AgeBucket>>,
     pub refusals: Vec<Refusal>,
     /// The conditions that cannot be derived from the other fields, such as the results of periodic checks.
-    #[serde(serialize_with = "findings::serialize")]
     pub findings: Vec<Condition>,
     pub gaps: Gaps,
     /// The overall health and all current conditions. Set by [`Status::join`].

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::report::{DownCause, DownReason};
 
-/// Why a daemon is down. In JSON, the fields are those of the enclosing object. maestro 0.10.0 sends only `reason`.
+/// Why a daemon is down. In JSON, the fields are those of the enclosing object.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct StatusReason {
     /// A short phrase in lower case, for operators.

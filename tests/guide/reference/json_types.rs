@@ -59,8 +59,6 @@ impl Types {
         } else if self.objects.contains_key(kind) {
             let mut rest = value.as_object().unwrap_or_else(|| wrong()).clone();
             self.take_fields(kind, &mut rest);
-            // Only maestro 0.10.0 reads this.
-            rest.remove("cure");
             assert!(rest.is_empty(), "{place}: json.md lacks these fields of {kind}: {rest:?}");
         } else if let Some(values) = self.enums.get(kind) {
             let known = values.iter().find(|known| value == *known).unwrap_or_else(|| wrong());

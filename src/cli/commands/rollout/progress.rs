@@ -105,11 +105,7 @@ fn is_new_problem(condition: &Condition, before: &Snapshot, now: &Snapshot) -> b
 fn awaited(status: &Status, change: &LoadedChange<'_>, now: &Snapshot) -> Option<String> {
     let LoadedChange { revision, before, concerns, .. } = change;
     if status.rollout.revision < Some(*revision) {
-        let cause = match &status.configuration.problem {
-            Some(problem) => format!(": {problem}"),
-            None if status.rollout.revision.is_none() => ". If an instance runs 0.10.0, it cannot tell".to_owned(),
-            None => String::new(),
-        };
+        let cause = status.configuration.problem.as_ref().map_or_default(|problem| format!(": {problem}"));
         return Some(format!("waiting for maestro to take the configuration{cause}"));
     }
     let (paused, pending): (Vec<&Name>, Vec<&Name>) =
