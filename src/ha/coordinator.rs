@@ -35,7 +35,8 @@ pub struct MemberRecord {
     pub members: Vec<Name>,
     /// The options that must be the same for all members, as they are written on a command line.
     pub options: String,
-    /// Always true. Without it, maestro 0.10.0 distributes the daemons by another rule.
+    /// Always true, and never read. maestro 0.11.0 cannot parse a record without it.
+    #[serde(default)]
     pub follows_advertisers: bool,
 }
 

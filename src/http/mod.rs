@@ -34,8 +34,7 @@ const CLUSTER_HEADER: &str = "maestro-cluster";
 /// The response header that marks an instance as waiting to take over from the one that manages the cluster.
 const WAITING_HEADER: &str = "maestro-waiting";
 
-/// The request header with which an instance asks another for a status that is not from its cache. maestro 0.10.0
-/// accepts no other parameter beside `own`.
+/// The request header with which an instance asks another for a status that is not from its cache.
 const FRESH_HEADER: &str = "maestro-fresh";
 
 /// The default address that `maestro` listens on and `maestro_ctrl` queries.

@@ -166,6 +166,11 @@ async fn serve_metrics(State(sources): Shared) -> Result<Response, ControlLoopUn
     Ok(([(header::CONTENT_TYPE, CONTENT_TYPE)], text).into_response())
 }
 
+/// Ignores other parameters, which an instance of the next release may add.
+fn has_flag(query: Option<&str>, flag: &str) -> bool {
+    query.is_some_and(|query| query.split('&').any(|parameter| parameter == flag))
+}
+
 /// Serves the status merged from all instances. With `?own`, serves the status of this instance alone. With `?fresh`,
 /// the status is from after the request.
 async fn status(
@@ -173,11 +178,11 @@ async fn status(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Result<Response, ControlLoopUnavailable> {
-    let is_fresh = query.as_deref() == Some("fresh") || headers.contains_key(FRESH_HEADER);
+    let is_fresh = has_flag(query.as_deref(), "fresh") || headers.contains_key(FRESH_HEADER);
     // A cache entry counts from the start of its computation, so each cache that it uses gets that later time.
     let freshness = || if is_fresh { Freshness::Since(Instant::now()) } else { Freshness::Cached };
     let overview = sources.control_loop.overview().await?;
-    let body = if query.as_deref() == Some(OWN_DATA_QUERY) {
+    let body = if has_flag(query.as_deref(), OWN_DATA_QUERY) {
         let own = async { json(sources.control_loop.overview_with(freshness()).await?, |own| &own.status).await };
         sources.own_json.get_with(freshness(), own).await
     } else {
@@ -391,8 +396,11 @@ impl Sources {
 async fn placement(State(sources): Shared, RawQuery(query): RawQuery) -> Result<Response, ControlLoopUnavailable> {
     let overview = sources.control_loop.overview().await?;
     let own = sources.control_loop.placement().await?;
-    let groups =
-        if query.as_deref() == Some(OWN_DATA_QUERY) { Ok(own) } else { merged_placement_inputs(&overview, own).await };
+    let groups = if has_flag(query.as_deref(), OWN_DATA_QUERY) {
+        Ok(own)
+    } else {
+        merged_placement_inputs(&overview, own).await
+    };
     json_or_error(&overview, groups, StatusCode::SERVICE_UNAVAILABLE).await
 }
 

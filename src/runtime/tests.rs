@@ -12,11 +12,14 @@ use serde_json::{Value, json};
 use super::HistoryEntry;
 use super::active_config::ActiveConfig;
 use crate::config::model::Exemption;
-use crate::config_store::{Edition, ExemptionFile, LocalCopies, StateKind, Tree, layout};
+use crate::config_store::{Edition, ExemptionFile, LocalCopies, StateKind, Topic, Tree, layout};
 use crate::controller::{DaemonEntry, HomeAssignment};
+use crate::ha::{MemberRecord, decode_bulletin, encode_bulletin};
 use crate::report::LoggedEvent;
 use crate::report::completeness::record::Entry;
+use crate::report::status::Status;
 use crate::report::status::notifications::NotificationState;
+use crate::util::Name;
 
 const RELEASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/releases");
 /// The name of the cluster in each state directory.
@@ -99,6 +102,36 @@ fn etcd_keys_of_each_release_lose_no_field() {
         }
         assert_configuration_is_kept(&release.display().to_string(), &configuration);
     }
+}
+
+#[test]
+fn messages_between_instances_stay_readable_in_both_directions() {
+    let text = include_str!("../../tests/fixtures/releases/peers.json");
+    for (key, value) in serde_json::from_str::<BTreeMap<String, Value>>(text).unwrap() {
+        let topic = match key.split('/').next().unwrap() {
+            "itself" => {
+                assert_round_trip::<MemberRecord>(&key, &value.to_string());
+                continue;
+            }
+            "status" => {
+                assert!(!serde_json::from_value::<Status>(value).unwrap().findings.is_empty());
+                continue;
+            }
+            "samplers" => Topic::Sampler(Name::default()),
+            "cohorts" => Topic::Cohort(String::new()),
+            "findings" => Topic::Findings,
+            "plugins" => Topic::Plugins,
+            _ => panic!("nothing reads {key}"),
+        };
+        let bulletin = decode_bulletin(&Name::default(), topic, Some(value.clone())).unwrap();
+        assert_keeps(&key, &value, &json!(encode_bulletin(bulletin).1));
+    }
+}
+
+#[test]
+fn member_record_needs_no_field_that_the_next_release_drops() {
+    let record = json!({ "blind": true, "members": ["a:1"], "options": "" });
+    assert!(serde_json::from_value::<MemberRecord>(record).unwrap().blind);
 }
 
 #[test]

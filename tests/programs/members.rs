@@ -3,8 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
+use etcd_client::{GetOptions, KeyValue};
+use maestro::http::get_json;
 use maestro::report::status::Status;
 use maestro::simulation::testbed::{Etcd, FreePort, Proxy, eventually};
+use serde_json::Value;
 
 use crate::http::get;
 use crate::notifying::RECORDING_SCRIPT;
@@ -270,4 +273,41 @@ async fn crash_without_a_quorum_is_blamed_on_the_quorum() {
     }
     let samplers = maestro.status().await.unwrap().samplers;
     assert_eq!(samplers.up.len() + samplers.unknown.len(), 8);
+}
+
+#[tokio::test]
+async fn query_for_the_own_status_may_have_further_parameters() {
+    let members = Members::start_all(&[], &[]).await;
+    let address = &members.maestros[&1].address;
+    let groups = async |path| get_json::<Status>(address, path, None, TIMEOUT).await.unwrap().groups.len();
+    let own = groups("/status?own").await;
+    assert!(own < groups("/status").await);
+    assert_eq!(groups("/status?later=1&own").await, own);
+}
+
+#[tokio::test]
+#[ignore = "replaces a fixture of the previous release"]
+async fn record_stored_state_of_peers() {
+    let members = Members::start_all(&[], &["--rebalance", "sets"]).await;
+    members.site.sim_command("kill", &["sampler-8"]);
+    // A plugin without metric sets is a finding.
+    members.site.write("cluster.yaml", &[("name: loadavg,", "name: lustre_client,")]);
+    members.site.load();
+    let root = "/instances/";
+    let messages = eventually("each kind of message is published", TIMEOUT, async || {
+        let all = members.etcd[0].client().await.get("/", Some(GetOptions::new().with_prefix())).await.ok()?;
+        let parse = |entry: &KeyValue| {
+            Some((entry.key_str().ok()?.split_once(root)?.1.to_owned(), serde_json::from_slice(entry.value()).ok()?))
+        };
+        let mut messages: BTreeMap<String, Value> = all.kvs().iter().filter_map(parse).collect();
+        let kinds = ["itself/", "samplers/", "cohorts/", "findings/", "plugins/"];
+        messages.retain(|key, _| kinds.iter().any(|kind| key.starts_with(kind)));
+        let status: Value = get_json(&members.maestros[&0].address, "/status?own", None, TIMEOUT).await.ok()?;
+        let is_complete = kinds.iter().all(|kind| messages.keys().any(|key| key.starts_with(kind)))
+            && !status["findings"].as_array()?.is_empty();
+        messages.insert("status".to_owned(), status);
+        is_complete.then_some(messages)
+    });
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/releases/peers.json");
+    std::fs::write(path, serde_json::to_string_pretty(&messages.await).unwrap() + "\n").unwrap();
 }
