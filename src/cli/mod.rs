@@ -13,8 +13,8 @@ mod maestro_ctrl;
 mod manual;
 mod operator;
 pub(crate) mod output;
+mod selection;
 mod state_directory;
-mod target;
 pub mod time;
 
 use std::ffi::{OsStr, OsString};

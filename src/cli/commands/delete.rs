@@ -12,7 +12,7 @@ use super::check::describe_size;
 use super::history::describe_origin;
 use super::printing::print;
 use crate::cli::output::outln;
-use crate::cli::target::{self, EtcdTarget};
+use crate::cli::selection::{self, EtcdTarget};
 use crate::config_store::{EtcdStore, StoreError, layout};
 use crate::util::{NameSet, printable};
 
@@ -50,7 +50,7 @@ pub async fn delete(selection: &Selection, arguments: &DeleteArguments) -> anyho
         }
         (None, _) => {}
     }
-    let EtcdTarget { store, prefix, .. } = target::without_discovery(&selection).await?;
+    let EtcdTarget { store, prefix, .. } = selection::without_discovery(&selection).await?;
     outln!("{prefix}: {}", describe_stored(&store, &prefix).await?);
     if let Some(newest) = store.editions(&prefix).await?.first() {
         outln!("loaded {}", describe_origin(&newest.origin));

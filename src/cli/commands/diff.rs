@@ -14,8 +14,8 @@ use super::load::{LARGE_REMOVAL_ADVICE, LARGE_ROLLBACK_ADVICE, large_removal_mes
 use super::printing::{Bar, json, print};
 use crate::cli;
 use crate::cli::output::errln;
-use crate::cli::target::finder::Finder;
-use crate::cli::target::{self, EtcdTarget, FileTarget, Target};
+use crate::cli::selection::finder::Finder;
+use crate::cli::selection::{self, EtcdTarget, FileTarget, Target};
 use crate::config::model::{Cluster, DEFAULT_MAX_REMOVED_PERCENT, Removal};
 use crate::config::parse::Purpose;
 use crate::config_store::{Difference, Tree, layout};
@@ -138,7 +138,7 @@ enum KeyEdit {
 pub async fn diff(selection: &Selection, arguments: &DiffArguments) -> anyhow::Result<ExitCode> {
     let options = arguments.options;
     let cluster = cli::read_cluster(selection.yaml()?)?;
-    let active = match Bar::new().show_if_slow(target::for_comparing(selection, &cluster)).await? {
+    let active = match Bar::new().show_if_slow(selection::for_comparing(selection, &cluster)).await? {
         Target::Etcd(target) => read_active(&target).await?,
         Target::File(FileTarget { name, tree, maestro, .. }) => {
             let running = Some(maestro.query("/placement").await.unwrap_or_default());

@@ -15,7 +15,7 @@ use super::Selection;
 use super::diff::{DiffArguments, style_for_loss, styled};
 use super::printing::{Bar, json, print};
 use crate::agent::snapshot::first_report;
-use crate::cli::target::finder::{Finder, Response};
+use crate::cli::selection::finder::{Finder, Response};
 use crate::cli::{self, output::errln};
 use crate::config::model::Cluster;
 use crate::controller::Rehearsal;

@@ -6,7 +6,7 @@ use clap::Args;
 use super::Selection;
 use super::history::{editions, select_edition};
 use super::printing::{print, warn_if_has_secrets};
-use crate::cli::target;
+use crate::cli::selection;
 use crate::config::parse;
 use crate::runtime::read_from_keys;
 
@@ -24,7 +24,7 @@ pub struct DumpArguments {
 /// # Errors
 /// The cluster or the file cannot be read, or standard output cannot be written.
 pub async fn dump(selection: &Selection, arguments: &DumpArguments) -> anyhow::Result<()> {
-    let target = target::for_reading(selection).await?;
+    let target = selection::for_reading(selection).await?;
     let yaml = match arguments.number {
         Some(number) => {
             select_edition(&editions(&target).await?, Some(number))?;

@@ -10,8 +10,8 @@ use tokio::time::{Instant, sleep};
 use super::Selection;
 use crate::cli;
 use crate::cli::output::errln;
-use crate::cli::target::name_query::query_by_names;
-use crate::cli::target::{self, ExemptionTarget};
+use crate::cli::selection::name_query::query_by_names;
+use crate::cli::selection::{self, ExemptionTarget};
 use crate::config::model::{EVERY_DAEMON, Exemption, ExemptionMap, find_daemons};
 use crate::config_store::{ExemptionChanges, StateKind, UnreadableFile};
 use crate::http::{QueryError, resolve_addresses};
@@ -53,7 +53,7 @@ pub(super) struct NoLeader {
 impl ExemptionTarget {
     /// Resolves the cluster, and names it on standard error.
     pub(super) async fn open(selection: &Selection) -> anyhow::Result<ExemptionTarget> {
-        let target = target::for_exempting(selection).await?;
+        let target = selection::for_exempting(selection).await?;
         errln!("cluster {}:", target.name);
         Ok(target)
     }

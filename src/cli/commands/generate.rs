@@ -14,7 +14,7 @@ use clap::{ArgGroup, Args};
 use super::{Selection, printing};
 use crate::cli;
 use crate::cli::output::{errln, outln};
-use crate::cli::target::read_cluster;
+use crate::cli::selection::read_cluster;
 use crate::config::model::{Cluster, find_daemons};
 use crate::config::parse::Purpose;
 use crate::desired::startup::{MARK, Omission, StartupFiles};

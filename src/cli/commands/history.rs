@@ -12,7 +12,7 @@ use super::load::{LARGE_ROLLBACK_ADVICE, origin, removal_objection, save};
 use super::printing::{json, print};
 use super::rollout::WaitOptions;
 use crate::cli::output::outln;
-use crate::cli::target::{self, EtcdTarget};
+use crate::cli::selection::{self, EtcdTarget};
 use crate::config::model::Cluster;
 use crate::config::parse;
 use crate::config_store::{Edition, EditionDraft, Origin, SaveOptions, layout};
@@ -45,7 +45,7 @@ struct EditionReport<'e> {
 /// # Errors
 /// etcd does not respond, or has no such cluster.
 pub async fn history(selection: &Selection, arguments: &HistoryArguments) -> anyhow::Result<ExitCode> {
-    let target = target::for_reading(selection).await?;
+    let target = selection::for_reading(selection).await?;
     let editions = editions(&target).await?;
     let command_log = read_command_history(&target.store, &target.prefix).await?;
     let mut next_ms = u64::MAX;
@@ -141,7 +141,7 @@ pub(crate) struct RollbackArguments {
 /// The configuration is not in the history, its YAML is missing or no longer valid, it removes more than
 /// `--max-removed` allows, it cannot be saved, or `--wait` fails.
 pub(crate) async fn rollback(selection: &Selection, arguments: &RollbackArguments) -> anyhow::Result<ExitCode> {
-    let target = target::for_rollback(selection).await?;
+    let target = selection::for_rollback(selection).await?;
     let EtcdTarget { store, prefix, .. } = &target;
     let all = editions(&target).await?;
     let edition = select_edition(&all, arguments.number)?;

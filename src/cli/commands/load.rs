@@ -10,7 +10,7 @@ use super::printing::Bar;
 use super::rollout::{Wait, WaitOptions};
 use crate::cli;
 use crate::cli::output::{errln, outln};
-use crate::cli::target;
+use crate::cli::selection;
 use crate::config::model::{Cluster, DEFAULT_MAX_REMOVED_PERCENT, Removal};
 use crate::config::parse::{ClusterFile, Purpose};
 use crate::config_store::{Edition, EditionDraft, EtcdStore, Origin, SaveOptions, Tree, layout};
@@ -56,7 +56,7 @@ pub async fn load(selection: &Selection, arguments: &LoadArguments) -> anyhow::R
     let path = std::path::absolute(ldms_config).unwrap_or_else(|_| ldms_config.to_owned());
     let reason = arguments.reason.clone().filter(|reason| !reason.is_empty());
     let origin = Origin { file: Some(path.display().to_string()), reason, ..origin() };
-    let target = target::for_loading(selection, &cluster).await?;
+    let target = selection::for_loading(selection, &cluster).await?;
     let is_maestro_running = target.has_instances().await;
     let draft = EditionDraft { origin, yaml: &yaml, cluster: &cluster, is_maestro_running, summarize };
     let terms = SaveOptions { objection: Some(&objection), max_removed, draft: Some(&draft) };

@@ -5,7 +5,7 @@ use std::path::Path;
 use super::Selection;
 use crate::cli;
 use crate::cli::output::errln;
-use crate::cli::target::for_reading;
+use crate::cli::selection::for_reading;
 use crate::config::model::Cluster;
 use crate::config_store::{LocalCopies, layout};
 use crate::report::catalog::configuration::StoredConfigUnreadable;

@@ -1,5 +1,5 @@
 //! The commands of `maestro_ctrl`, one module each, and their shared code: `exemptions` changes drains and pauses.
-//! The module `cli::target` finds the cluster and its maestro.
+//! The module `cli::selection` finds the cluster and its maestro.
 
 mod check;
 mod delete;
@@ -44,7 +44,7 @@ pub use report::{ReportArguments, report};
 pub(crate) use status::{EXIT_UNKNOWN, escape_for_nagios};
 pub use status::{StatusArguments, format_daemon_details, status};
 
-pub(crate) use super::target::explain_missing_etcd;
-pub use super::target::selection::{LocalCluster, LocalSource, Selection};
+pub(crate) use super::selection::explain_missing_etcd;
+pub use super::selection::settings::{LocalCluster, LocalSource, Selection};
 pub use history::{HistoryArguments, history};
 pub(crate) use history::{RollbackArguments, rollback};

@@ -10,7 +10,7 @@ use super::Selection;
 use super::exemption_options::{ExemptionOptions, combine};
 use super::exemptions::{ExemptionUpdate, grouped};
 use crate::cli::output::outln;
-use crate::cli::target::ExemptionTarget;
+use crate::cli::selection::ExemptionTarget;
 use crate::config::model::{EVERY_DAEMON, ExemptionMap};
 use crate::config_store::StateKind;
 use crate::report::now_ms;

@@ -12,7 +12,7 @@ use super::Selection;
 use super::printing::{json, print};
 use crate::cli;
 use crate::cli::output::errln;
-use crate::cli::target::name_query::query_by_names;
+use crate::cli::selection::name_query::query_by_names;
 use crate::config::model::{Cluster, find_daemons};
 use crate::dry_run::{
     AggregatorForecast, Collected, Forecast, Move, MoveLosses, MoveReason, Scenario, State, configured,

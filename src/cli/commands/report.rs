@@ -9,7 +9,7 @@ use form_urlencoded::Serializer;
 use super::Selection;
 use super::printing::{json, print};
 use crate::cli::output::errln;
-use crate::cli::target::finder::Finder;
+use crate::cli::selection::finder::Finder;
 use crate::cli::time::parse_time_ago;
 use crate::config::model::UnknownNames;
 use crate::config_store::GapStore;

@@ -1,7 +1,6 @@
 //! An example of every condition, which fixes its wording and its `key`.
 //!
-//! Scripts and the stored notification state depend on the keys, which date from commit ae8cbd27 or from the condition's
-//! first release. They are identifiers, although they read like messages. Never change one.
+//! Scripts and the stored notification state depend on the keys. Never change one.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

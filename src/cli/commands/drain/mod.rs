@@ -24,7 +24,7 @@ use super::exemptions::{ExemptionUpdate, NoLeader};
 use super::plan::describe_unstored;
 use super::printing::{json, print};
 use crate::cli::output::{errln, outln};
-use crate::cli::target::ExemptionTarget;
+use crate::cli::selection::ExemptionTarget;
 use crate::config::model::{Cluster, Exemption, Exemptions};
 use crate::config_store::StateKind;
 use crate::dry_run::Scenario;

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 use super::takeover::{is_bypassed, is_cut_off};
 use crate::cli::commands::exemptions::shell_argument;
 use crate::cli::output::errln;
-use crate::cli::target::finder::Finder;
+use crate::cli::selection::finder::Finder;
 use crate::placement::PlacementInput;
 use crate::report::status::{Aggregator, DaemonState, Group, Hold, Status};
 use crate::util::words::{are, pluralize};

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 
 use super::drain::wait::{PATIENCE, POLL_INTERVAL, leader_status};
 use crate::cli::output::errln;
-use crate::cli::target::EtcdTarget;
+use crate::cli::selection::EtcdTarget;
 use crate::cli::time::parse_time_left;
 use crate::config::model::Cluster;
 use crate::dry_run::impact::predict_changes;

@@ -1,6 +1,6 @@
 //! The settings that select a cluster: flags, environment variables, and the maestro processes of this host.
 //!
-//! A flag overrides its own variable. Discovery fills in only what neither gives. [`target`](super) checks that
+//! A flag overrides its own variable. Discovery fills in only what neither gives. [`selection`](super) checks that
 //! the result is one cluster.
 
 use std::ffi::OsStr;

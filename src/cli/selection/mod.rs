@@ -9,7 +9,7 @@ mod load_destination;
 pub(super) mod name_query;
 pub(super) mod new_prefix;
 pub(super) mod running;
-pub(super) mod selection;
+pub(super) mod settings;
 
 use std::path::{Path, PathBuf};
 
@@ -19,7 +19,7 @@ use self::finder::{Finder, NOT_LISTENING, Route};
 use self::load_destination::Destination;
 use self::new_prefix::{NOTHING_WRITTEN, check_for_duplicate, check_yaml_is_not_for_another};
 use self::running::RunningMaestro;
-use self::selection::{LocalCluster, LocalSource, Selection, SeveralClusters};
+use self::settings::{LocalCluster, LocalSource, Selection, SeveralClusters};
 use crate::cli;
 use crate::cli::output::errln;
 use crate::config::model::Cluster;

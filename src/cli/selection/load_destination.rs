@@ -4,7 +4,7 @@ use anyhow::bail;
 
 use super::discovered;
 use super::running::RunningMaestro;
-use super::selection::{LocalCluster, LocalSource, Selection, SeveralClusters};
+use super::settings::{LocalCluster, LocalSource, Selection, SeveralClusters};
 use crate::util::printable::shell_quoted;
 
 /// The cluster that a load replaces or creates.
