@@ -50,7 +50,7 @@ fn modules_use_only_their_own_or_earlier_layers() {
 
 #[test]
 fn parts_of_an_indexed_module_use_only_earlier_parts() {
-    for module in ["controller", "desired", "runtime"] {
+    for module in ["controller", "desired", "report", "runtime"] {
         assert_layered(&[module.to_owned()]);
     }
 }
@@ -58,6 +58,7 @@ fn parts_of_an_indexed_module_use_only_earlier_parts() {
 /// Asserts that each child of `parent` uses only itself and the children that the table of `parent` lists before it.
 fn assert_layered(parent: &[String]) {
     let modules = modules();
+    let all_imports = all_imports(&modules);
     let [row, link] = [r"(?m)^//! \| (\[`[^|]*)\|", r"\[`(\w+)`\]"].map(|pattern| Regex::new(pattern).unwrap());
     let cells = row.captures_iter(&modules[parent]).map(|row| row.get(1).unwrap().as_str());
     let layers: Vec<&str> =
@@ -66,12 +67,13 @@ fn assert_layered(parent: &[String]) {
         let child = path.strip_prefix(parent)?.first()?;
         layers.iter().position(|layer| layer == child)
     };
-    for (module, code) in modules.iter().filter(|(module, _)| module.len() > parent.len() && module.starts_with(parent))
+    for (module, imports) in
+        all_imports.iter().filter(|(module, _)| module.len() > parent.len() && module.starts_with(parent))
     {
         let own = position(module).unwrap_or_else(|| panic!("no table lists {}", module.join("::")));
-        let imports = imports(code, module);
         for path in imports.all.iter().chain(imports.reexports.values()) {
-            assert!(position(path) <= Some(own), "{} uses {}", module.join("::"), path.join("::"));
+            let home = defined_in(path, &all_imports).and_then(|home| position(home));
+            assert!(position(path).max(home) <= Some(own), "{} uses {}", module.join("::"), path.join("::"));
         }
     }
 }
@@ -95,8 +97,7 @@ fn table_of_recovery_links_to_existing_constants() {
 
 #[test]
 fn modules_have_no_import_cycles() {
-    let modules: BTreeMap<Module, Imports> =
-        modules().into_iter().map(|(module, code)| (module.clone(), imports(&code, &module))).collect();
+    let modules = all_imports(&modules());
     let edges: BTreeMap<&Module, BTreeSet<&Module>> = modules
         .iter()
         .map(|(module, imports)| {
@@ -113,6 +114,10 @@ fn modules_have_no_import_cycles() {
             panic!("these files import each other in a cycle: {}", cycle.join(" -> "));
         }
     }
+}
+
+fn all_imports(modules: &BTreeMap<Module, String>) -> BTreeMap<Module, Imports> {
+    modules.iter().map(|(module, code)| (module.clone(), imports(code, module))).collect()
 }
 
 /// Parses the `use` declarations of a module. Paths into other crates are treated as relative to `module`.

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::catalog::severity::{Impact, Severity, age, severity};
 use super::code::Code;
 use super::details::Details;
 use super::event::{ClusterEvent, join_sentences};
+use super::severity::{Impact, Severity, age, severity};
 use super::template::{MessageTemplate, TOGETHER_MS, clock};
 use crate::util::{Name, NameSet, serde_hostlist};
 

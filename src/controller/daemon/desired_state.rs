@@ -12,8 +12,8 @@ use crate::desired::{
 };
 use crate::ldmsd::Numbering;
 use crate::report::catalog::events::daemons::Unsupported;
-use crate::report::catalog::severity::GRACE_PERIOD;
 use crate::report::catalog::storage::SuspectedPolicies;
+use crate::report::severity::GRACE_PERIOD;
 use crate::util::{Name, Now};
 
 impl Reconciler {

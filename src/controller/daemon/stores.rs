@@ -14,10 +14,10 @@ use crate::controller::facts::refusing_policies::RefusedSets;
 use crate::desired::{Change, DaemonConfig, IndexedCluster, Subject, Withheld, WriteAhead, record_store_change};
 use crate::ldmsd::observation::ObservedPolicy;
 use crate::ldmsd::{Attribute, PluginLibrary, PluginProperty, Verb};
+use crate::report::DerivedContainer;
 use crate::report::catalog::storage::{
     StoragePolicyCrashes, StoreChangeBlocked, StoreLocked, SuspectedPolicies, Suspicion,
 };
-use crate::report::status::DerivedContainer;
 use crate::util::{MonoTime, Name};
 
 /// A locked container blocks ldmsd at the first row. That is noticed within two update intervals plus this margin.

@@ -50,7 +50,7 @@ use crate::controller::state::{ClusterState, Connection};
 use crate::ldmsd::Observation;
 use crate::ldmsd::codec::MetricList;
 use crate::ldmsd::status::FetchStats;
-use crate::report::status::DerivedContainer;
+use crate::report::DerivedContainer;
 use crate::report::{ClusterEvent, ConditionId, Endings};
 use crate::util::time::{earlier, times};
 use crate::util::{MonoTime, Name, Now};

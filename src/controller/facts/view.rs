@@ -14,8 +14,9 @@ use crate::controller::facts::refusing_policies::RefusingPolicies;
 use crate::ldmsd::Observation;
 use crate::ldmsd::status::SetMemory;
 use crate::placement::{Load, Weight};
+use crate::report::DerivedContainer;
 use crate::report::DownReason;
-use crate::report::status::{DerivedContainer, Subscribed};
+use crate::report::status::Subscribed;
 use crate::util::time::timestamp;
 use crate::util::{MonoTime, Name, NameSet, WallTime};
 

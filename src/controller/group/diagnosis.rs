@@ -17,7 +17,7 @@ use crate::controller::facts::view::{CollectionState, DaemonView, ProducerView};
 use crate::controller::group::plan::PlanContext;
 use crate::ldmsd::timing::{CONNECT_TIME, SETTLING_TIME};
 use crate::report::catalog::collection::CollectionObstacle;
-use crate::report::catalog::severity::GRACE_PERIOD;
+use crate::report::severity::GRACE_PERIOD;
 use crate::report::status::UncollectedReason;
 use crate::util::time::times;
 use crate::util::{MonoTime, Name};

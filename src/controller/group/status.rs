@@ -14,11 +14,12 @@ use crate::controller::facts::view::{CollectionState, DaemonView};
 use crate::controller::group::plan::PlanContext;
 use crate::ldmsd::PluginProperty;
 use crate::placement::Candidate;
+use crate::report::MemoryUse;
 use crate::report::Moving;
 use crate::report::catalog::collection::CollectionObstacle;
-use crate::report::catalog::severity::GRACE_PERIOD;
+use crate::report::severity::GRACE_PERIOD;
 use crate::report::status::{
-    AgeBucket, Aggregator, DaemonState, Drained, Group, MemoryUse, Newest, Uncollected, UncollectedReason,
+    AgeBucket, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, UncollectedReason,
 };
 use crate::util::time::{micros, millis};
 use crate::util::{Name, NameSet, Now};

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::SystemTime;
 
 use super::declare::conditions;
-use super::severity::age;
+use crate::report::severity::age;
 use crate::report::{Condition, Impact};
 use crate::util::Name;
 

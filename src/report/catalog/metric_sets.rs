@@ -3,7 +3,7 @@
 use super::declare::conditions;
 use super::wording::list;
 use crate::ldmsd::session::MAX_RESPONSE_MIB;
-use crate::report::status::MemoryUse;
+use crate::report::MemoryUse;
 use crate::report::{Condition, Impact};
 use crate::util::words::{are, pluralize};
 use crate::util::{Name, NameSet};

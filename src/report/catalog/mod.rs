@@ -18,7 +18,7 @@
 //! an event that starts or ends a condition has the code of that condition. Every code needs a row in
 //! `meanings.rs`, and a section in the guide.
 //!
-//! Codes are a public interface. An entry states its [`severity::Impact`], from which its severity follows. Its object is
+//! Codes are a public interface. An entry states its [`super::Impact`], from which its severity follows. Its object is
 //! public too, because it is part of the `key` and of the stored notification state.
 
 pub mod balancing;
@@ -39,7 +39,6 @@ pub mod metric_sets;
 pub mod notifier;
 pub mod plugins;
 mod reasons;
-pub mod severity;
 pub mod storage;
 mod wording;
 

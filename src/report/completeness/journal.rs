@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::record::{Entry, HOUR_MS, LIST_SUFFIX, Lack, Pages, expired, lines_about, paginate};
+use super::record::{Entry, HOUR_MS, LIST_SUFFIX, Pages, expired, lines_about, paginate};
 use crate::config::model::{Cluster, Relations};
+use crate::report::Lack;
 use crate::report::status::{Status, lacks};
 use crate::util::{Name, NameSet};
 

@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 
 use super::journal::Journal;
-use super::record::{Entry, Extent, Lack, lines_about};
+use super::record::{Entry, lines_about};
 use crate::config::model::{Cluster, Relations, Routes};
 use crate::report::ClusterEvent;
 use crate::report::catalog::daemons::AggregatorDown;
 use crate::report::catalog::events::failover::FailoverComplete;
+use crate::report::{Extent, Lack};
 use crate::util::{Name, NameSet};
 
 impl Journal {

@@ -13,7 +13,7 @@ mod tests;
 mod text;
 
 pub use journal::{Journal, Look};
-pub use record::{Extent, Lack, Pages};
+pub use record::Pages;
 pub use summary::{Cause, Completeness, Row, WorstNode};
 
 /// The length of a period whose start is not given: a week.

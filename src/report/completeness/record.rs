@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use crate::report::Code;
+use crate::report::Lack;
 use crate::util::{NameSet, hostlist};
 
 pub(super) const HOUR_MS: u64 = 3_600_000;
@@ -40,23 +40,6 @@ pub enum Entry {
     Listed { at_ms: u64, nodes: String },
     /// A loss has ended whose size is unknown.
     Uncounted { at_ms: u64 },
-}
-
-/// The extent of a node's missing data, and the code of the cause.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Lack {
-    pub extent: Extent,
-    pub code: Code,
-}
-
-/// Where gaps overlap, the first of these counts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Extent {
-    NoData,
-    /// Some metric sets, some samples or some stores are affected.
-    Partial,
-    Unknown,
 }
 
 impl Entry {

@@ -9,10 +9,11 @@ use itertools::Itertools;
 use rangemap::RangeSet;
 use serde::{Deserialize, Serialize};
 
-use super::record::{Entry, Extent, Lack, Pages, entries};
+use super::record::{Entry, Pages, entries};
 use crate::config::model::{Cluster, Relations, UnknownNames, find_daemons_or};
 use crate::report::Code;
 use crate::report::catalog::meaning::Affects;
+use crate::report::{Extent, Lack};
 use crate::util::hostlist::Hostlist;
 use crate::util::{Name, NameSet};
 

@@ -4,7 +4,7 @@ use super::record::{HOUR_MS, expired};
 use super::*;
 use crate::config::model::{Cluster, Relations};
 use crate::config::parse::parse_valid;
-use crate::report::{ClusterEvent, Code, Gap, SamplerGap};
+use crate::report::{ClusterEvent, Code, Extent, Gap, Lack, SamplerGap};
 use crate::simulation::testbed::golden;
 use crate::util::{Name, NameSet, hostlist};
 

@@ -9,14 +9,12 @@ use serde::{Deserialize, Serialize};
 use super::affecting::{beyond_unmanaged, may_store, on_the_way, only_member};
 use super::nodes::{describe_exemption, findings_for, producers_of};
 use super::text::since;
-use super::{
-    DaemonState, DerivedContainer, Group, Node, Refusal, Status, Subscribed, UncollectedReason, nodes, rejection,
-};
+use super::{DaemonState, Group, Node, Refusal, Status, Subscribed, UncollectedReason, nodes, rejection};
 use crate::config::model::{Cluster, Exemption, Passage, Plugin, Relations, Routes, UnknownNames, share_name};
 use crate::report::catalog::daemon_settings::CommandRejected;
 use crate::report::catalog::daemons::{ClusterPaused, DaemonPaused, SamplerDrained};
 use crate::report::catalog::storage::StoragePolicyMatchesNothing;
-use crate::report::{Code, Condition, ConditionId, Severity};
+use crate::report::{Code, Condition, ConditionId, DerivedContainer, Severity};
 use crate::util::words::{NAMES_WIDTH, format_elapsed, pluralize, truncated_hostlist};
 use crate::util::{Name, printable};
 

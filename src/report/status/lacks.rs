@@ -15,8 +15,8 @@ use crate::config::model::{Cluster, Passage, Relations, Routes};
 use crate::report::catalog::collection::{CollectionUnknown, ProducersNotCollected};
 use crate::report::catalog::daemons::{AggregatorDown, SamplerDown, SamplerDrained};
 use crate::report::catalog::meaning::Affects;
-use crate::report::completeness::{Extent, Lack};
 use crate::report::{Code, Condition};
+use crate::report::{Extent, Lack};
 use crate::util::Name;
 
 /// The collection state of a producer, or of one of its shares, in one group.

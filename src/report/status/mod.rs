@@ -6,7 +6,6 @@ mod affecting;
 mod assessment;
 mod causes;
 mod conditions;
-mod containers;
 pub(crate) mod daemon_detail;
 pub(crate) mod exempted;
 mod group;
@@ -15,7 +14,6 @@ mod join;
 mod lacks;
 pub(crate) mod nodes;
 pub mod notifications;
-pub(super) mod reason;
 mod refusal;
 mod rollout;
 mod status_log;
@@ -26,11 +24,8 @@ mod upgrades;
 use std::collections::BTreeMap;
 use std::fmt;
 
-pub use containers::DerivedContainer;
 pub use exempted::Exempted;
-pub use group::{
-    AgeBucket, Aggregator, DaemonState, Drained, Group, MemoryUse, Newest, Uncollected, UncollectedReason,
-};
+pub use group::{AgeBucket, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, UncollectedReason};
 pub use hold::Hold;
 pub use join::PeerStatus;
 pub use lacks::lacks;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Status;
 use crate::report::catalog::events;
-use crate::report::catalog::severity::{GRACE_PERIOD, age};
+use crate::report::severity::{GRACE_PERIOD, age};
 use crate::report::{ClusterEvent, Condition, ConditionId, ConditionLog, Endings};
 use crate::util::{Name, NameSet};
 

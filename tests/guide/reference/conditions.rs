@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use maestro::config::model::{Cluster, Removal};
 use maestro::ldmsd::{ConfigHazard, Verb};
+use maestro::report::MemoryUse;
 use maestro::report::catalog::balancing::SamplerTooHeavy;
 use maestro::report::catalog::collection::*;
 use maestro::report::catalog::configuration::*;
@@ -21,7 +22,6 @@ use maestro::report::catalog::metric_sets::*;
 use maestro::report::catalog::notifier::*;
 use maestro::report::catalog::plugins::*;
 use maestro::report::catalog::storage::*;
-use maestro::report::status::MemoryUse;
 use maestro::report::{Cases, Condition, DownCause, DownReason, Impact};
 use maestro::simulation::testbed::golden::compare;
 use maestro::util::{Name, NameSet};

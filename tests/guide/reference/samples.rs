@@ -13,11 +13,11 @@ use maestro::report::catalog::daemons::SamplerDown;
 use maestro::report::completeness::{Cause, WorstNode};
 use maestro::report::status::{
     AgeBucket, Aggregator, Arrivals, Assessment, CodeSummary, Configuration, DaemonCondition, DaemonDetail,
-    DaemonState, DataPath, DerivedContainer, Down, Drained, Exempted, Gaps, Group, Hold, Maestro, MemoryUse, Newest,
-    Node, NodeRun, Refusal, Rollout, RunningVersion, Samplers, Status, StatusText, Subscribed, SubscriptionKind,
-    Uncollected, UncollectedReason, VersionCaveat,
+    DaemonState, DataPath, Down, Drained, Exempted, Gaps, Group, Hold, Maestro, Newest, Node, NodeRun, Refusal,
+    Rollout, RunningVersion, Samplers, Status, StatusText, Subscribed, SubscriptionKind, Uncollected,
+    UncollectedReason, VersionCaveat,
 };
-use maestro::report::{Condition, Gap, LoggedEvent, Moving, Severity};
+use maestro::report::{Condition, DerivedContainer, Gap, LoggedEvent, MemoryUse, Moving, Severity};
 use maestro::util::NameSet;
 use serde_json::{Value, json};
 

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use maestro::http::Overview;
-use maestro::report::status::{DerivedContainer, Uncollected, UncollectedReason};
+use maestro::report::DerivedContainer;
+use maestro::report::status::{Uncollected, UncollectedReason};
 
 use super::browser::Browser;
 use super::cluster::{cluster, configuration, exempted, names, samplers_down};

@@ -1,11 +1,11 @@
 //! The status and the loss follow each metric set along its own path.
 
 use maestro::config::model::Relations;
+use maestro::report::Extent;
 use maestro::report::Severity;
 use maestro::report::catalog::daemon_settings::RemovalNeedsRestart;
 use maestro::report::catalog::events::failover::FailoverComplete;
 use maestro::report::catalog::metric_sets::SetsNotPulled;
-use maestro::report::completeness::Extent;
 use maestro::report::status::{DaemonDetail, daemon_details, lacks, nodes};
 use maestro::simulation::daemon::LdmsVersion;
 

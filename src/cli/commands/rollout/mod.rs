@@ -17,7 +17,7 @@ use crate::cli::selection::EtcdTarget;
 use crate::cli::time::parse_time_left;
 use crate::config::model::Cluster;
 use crate::dry_run::impact::predict_changes;
-use crate::report::catalog::severity::GRACE_PERIOD;
+use crate::report::severity::GRACE_PERIOD;
 use crate::report::status::Status;
 use crate::report::{Condition, ConditionId};
 use crate::util::{Interval, NameSet, printable};

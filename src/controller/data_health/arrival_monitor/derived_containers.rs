@@ -7,9 +7,9 @@ use crate::config::model::{AggregatorGroup, StoragePolicy};
 use crate::controller::facts::finding::Finding;
 use crate::controller::state::ClusterState;
 use crate::report::ClusterEvent;
+use crate::report::DerivedContainer;
 use crate::report::catalog::events::daemons::ContainerDerived;
 use crate::report::catalog::storage::ContainerBypassed;
-use crate::report::status::DerivedContainer;
 use crate::util::Name;
 
 /// Returns the derived containers that get rows on each storing aggregator. Adds an event for each new one.

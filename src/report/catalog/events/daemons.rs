@@ -1,9 +1,9 @@
 //! Events about single daemons.
 
 use crate::report::ClusterEvent;
+use crate::report::DerivedContainer;
 use crate::report::DownReason;
 use crate::report::catalog::declare::events;
-use crate::report::status::DerivedContainer;
 use crate::util::words::plural;
 use crate::util::{Name, NameSet};
 

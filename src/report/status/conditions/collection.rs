@@ -8,7 +8,7 @@ use crate::report::catalog::collection::{
     CollectionObstacle, CollectionUnknown, ProducersNotCollected, WaitingForSamples,
 };
 use crate::report::catalog::daemons::SamplerDown;
-use crate::report::catalog::severity::{age, severity};
+use crate::report::severity::{age, severity};
 use crate::report::status::{Aggregator, DaemonState, Group, Status, Uncollected, UncollectedReason};
 use crate::report::{Cases, Condition, Impact, Severity};
 use crate::util::NameSet;
