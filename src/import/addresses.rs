@@ -280,17 +280,17 @@ fn remark_on_shared_files(parsed: &[ParsedDaemon], nodes: &BTreeMap<AddressOwner
 
 /// A daemon of the imported cluster.
 #[derive(Default)]
-pub(in crate::import) struct Node {
-    pub(in crate::import) name: Name,
-    pub(in crate::import) host: String,
+pub(crate) struct Node {
+    pub(crate) name: Name,
+    pub(crate) host: String,
     /// The content of the daemon's file; `None` if no file describes the daemon.
-    pub(in crate::import) parsed: Option<ParsedDaemon>,
-    pub(in crate::import) endpoints: Vec<Endpoint>,
-    pub(in crate::import) collects: Vec<Producer>,
+    pub(crate) parsed: Option<ParsedDaemon>,
+    pub(crate) endpoints: Vec<Endpoint>,
+    pub(crate) collects: Vec<Producer>,
     /// The producers in `collects` that the daemon does not start.
-    pub(in crate::import) standby: BTreeSet<Name>,
+    pub(crate) standby: BTreeSet<Name>,
     /// The names that the renamed producers in `collects` have in the daemon's file, by their new names.
-    pub(in crate::import) former_names: BTreeMap<Name, Name>,
+    pub(crate) former_names: BTreeMap<Name, Name>,
 }
 
 impl Node {

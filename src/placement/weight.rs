@@ -9,7 +9,7 @@ use crate::util::words::{pluralize, rate};
 /// The cost of collecting a set, in millionths of a byte per second. In this unit, even a set that is small and
 /// rarely collected counts, and the weights of sets with different intervals can be added.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Weight(pub(in crate::placement) u64);
+pub struct Weight(pub(crate) u64);
 
 impl Weight {
     pub fn of(data_size_bytes: u64, interval_us: u64) -> Weight {

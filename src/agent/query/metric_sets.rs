@@ -8,13 +8,13 @@ use crate::util::Name;
 
 /// Returns the query for one metric set. The command does not name the producer, because ldmsd can never delete a
 /// producer that this command has named.
-pub(in crate::agent) fn command_for_set(set: &str) -> Command {
+pub(crate) fn command_for_set(set: &str) -> Command {
     Command::new(Verb::PrdcrSetStatus).with(Attribute::Instance, set)
 }
 
 /// Parses the responses to [`command_for_set`], one for each of `names`. A set without a readable response does not
 /// count as queried.
-pub(in crate::agent) fn parse_named(names: Vec<String>, responses: &[Response]) -> Collected {
+pub(crate) fn parse_named(names: Vec<String>, responses: &[Response]) -> Collected {
     let read = names.into_iter().zip(responses).filter_map(|(name, response)| Some((name, parse_sets([response])?)));
     let (queried, sets): (Vec<String>, Vec<Vec<CollectedSet>>) = read.unzip();
     Collected { sets: sets.into_iter().flatten().collect(), queried_sets: Some(queried), ..Collected::default() }
@@ -27,7 +27,7 @@ pub(super) fn parse_sets<'r>(responses: impl IntoIterator<Item = &'r Response>) 
 }
 
 /// Returns the queries for all collected metric sets, and optionally for their memory, writes and fetches.
-pub(in crate::agent) fn commands_for_all(
+pub(crate) fn commands_for_all(
     include_memory: bool,
     include_stores: bool,
     include_fetches: bool,
@@ -51,7 +51,7 @@ pub(in crate::agent) fn commands_for_all(
 }
 
 /// Parses the responses to [`commands_for_all`].
-pub(in crate::agent) fn parse_all(commands: &[Command], responses: &[Response], numbering: Numbering) -> Collected {
+pub(crate) fn parse_all(commands: &[Command], responses: &[Response], numbering: Numbering) -> Collected {
     let mut collected = Collected { queried_sets: Some(Vec::new()), ..Collected::default() };
     for (command, response) in commands.iter().zip(responses).filter(|(_, response)| !response.is_daemon_busy()) {
         let result = match command.verb {

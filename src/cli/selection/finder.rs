@@ -32,19 +32,19 @@ const ETCD_HEAD_START: Duration = Duration::from_secs(2);
 
 /// The settings with which to locate the maestro of a cluster.
 #[derive(Debug, Clone)]
-pub(in crate::cli) struct Finder {
-    pub(in crate::cli) route: Route,
+pub(crate) struct Finder {
+    pub(crate) route: Route,
     /// The file that lists the etcd members; `None` for the default etcd.
-    pub(in crate::cli) etcd_file: Option<PathBuf>,
+    pub(crate) etcd_file: Option<PathBuf>,
     /// If set, only a maestro of this cluster is accepted.
-    pub(in crate::cli) prefix: Option<String>,
+    pub(crate) prefix: Option<String>,
     /// See [`Selection::avoids_default_address`](super::Selection::avoids_default_address).
-    pub(in crate::cli) avoids_default_address: bool,
+    pub(crate) avoids_default_address: bool,
 }
 
 /// Which addresses a [`Finder`] tries.
 #[derive(Debug, Clone)]
-pub(in crate::cli) enum Route {
+pub(crate) enum Route {
     /// Only this address.
     Address(String),
     /// Only the local maestro instances that read a YAML file instead of etcd.
@@ -57,39 +57,39 @@ pub(in crate::cli) enum Route {
 
 /// A response from maestro.
 #[derive(Debug)]
-pub(in crate::cli) struct Response<T> {
-    pub(in crate::cli) body: T,
+pub(crate) struct Response<T> {
+    pub(crate) body: T,
     /// The address of the maestro instance that has responded.
-    pub(in crate::cli) address: String,
+    pub(crate) address: String,
     /// The etcd error, if the maestro instance had to be found without etcd.
-    pub(in crate::cli) etcd_error: Option<String>,
+    pub(crate) etcd_error: Option<String>,
 }
 
 /// The etcd file cannot be read or has errors, so nothing is known about the cluster.
 #[derive(Debug, thiserror::Error)]
 #[error("{0:#}")]
-pub(in crate::cli) struct BadEtcdFile(anyhow::Error);
+pub(crate) struct BadEtcdFile(anyhow::Error);
 
 impl Finder {
     /// Requests the JSON at a URL path of maestro's HTTP API.
     ///
     /// # Errors
     /// No maestro responds. The message includes advice.
-    pub(in crate::cli) async fn query<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
+    pub(crate) async fn query<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
         self.find(path).await.map(|response| response.body)
     }
 
     /// Returns a finder for the same cluster that tries only `address`.
-    pub(in crate::cli) fn at(&self, address: String) -> Finder {
+    pub(crate) fn at(&self, address: String) -> Finder {
         Finder { route: Route::Address(address), ..self.clone() }
     }
 
-    pub(in crate::cli) fn store(&self) -> anyhow::Result<EtcdStore> {
+    pub(crate) fn store(&self) -> anyhow::Result<EtcdStore> {
         Ok(EtcdStore::for_command(&cli::etcd_file(self.etcd_file.as_deref())?.0)?)
     }
 
     /// Returns the addresses that can be tried without etcd.
-    pub(in crate::cli) fn direct_addresses(&self) -> Vec<String> {
+    pub(crate) fn direct_addresses(&self) -> Vec<String> {
         match &self.route {
             Route::Address(address) => vec![address.clone()],
             Route::LocalFile(addresses) | Route::LocalEtcd(addresses) => addresses.clone(),
@@ -101,7 +101,7 @@ impl Finder {
     }
 
     /// Like [`Finder::query`], but also returns the address that has responded.
-    pub(in crate::cli) async fn find<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Response<T>> {
+    pub(crate) async fn find<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Response<T>> {
         let addresses = self.direct_addresses();
         let direct = query_any(&addresses, path, self.prefix.as_deref());
         tokio::pin!(direct);
@@ -244,13 +244,12 @@ impl Finder {
     }
 }
 
-pub(in crate::cli) const NOT_LISTENING: &str =
-    "maestro runs on this host with --listen off, so maestro_ctrl cannot reach it";
+pub(crate) const NOT_LISTENING: &str = "maestro runs on this host with --listen off, so maestro_ctrl cannot reach it";
 
 /// Returns the first response from any of the addresses. The next address is tried as soon as the previous one has
 /// failed or used its head start. Every instance would refuse the same request, so a refusal ends the search and is the
 /// last of the returned errors.
-pub(in crate::cli) async fn query_any<T: DeserializeOwned>(
+pub(crate) async fn query_any<T: DeserializeOwned>(
     addresses: &[String],
     path: &str,
     cluster: Option<&str>,

@@ -12,7 +12,7 @@ const CACHE_FILE_NAME: &str = "instances";
 /// The content of the cache file: maestro addresses, keyed by the etcd endpoints and then by the cluster name.
 type CachedAddresses = BTreeMap<String, BTreeMap<String, Vec<String>>>;
 
-pub(in crate::cli) struct KnownInstances {
+pub(crate) struct KnownInstances {
     /// `None` if this user has no state directory.
     directory: Option<LocalCopies>,
     etcd: String,
@@ -20,14 +20,14 @@ pub(in crate::cli) struct KnownInstances {
 
 impl KnownInstances {
     /// Returns the cache for the clusters in this etcd.
-    pub(in crate::cli) fn for_etcd(etcd: &EtcdOptions) -> KnownInstances {
+    pub(crate) fn for_etcd(etcd: &EtcdOptions) -> KnownInstances {
         let directory = cli::state_directory(None).map(LocalCopies::in_directory);
         KnownInstances { directory, etcd: etcd.endpoints.join(",") }
     }
 
     /// Returns the name of a cluster and the addresses of its instances. If `cluster` is `None`, the cache must contain
     /// exactly one cluster.
-    pub(in crate::cli) fn get(&self, cluster: Option<&str>) -> Option<(String, Vec<String>)> {
+    pub(crate) fn get(&self, cluster: Option<&str>) -> Option<(String, Vec<String>)> {
         let mut clusters = self.read().remove(&self.etcd)?;
         match cluster {
             Some(cluster) => clusters.remove_entry(cluster),
@@ -37,7 +37,7 @@ impl KnownInstances {
     }
 
     /// Stores the addresses of a cluster's maestro instances. Write errors are ignored, because the cache is optional.
-    pub(in crate::cli) fn record<'a>(&self, cluster: &str, addresses: impl Iterator<Item = &'a String>) {
+    pub(crate) fn record<'a>(&self, cluster: &str, addresses: impl Iterator<Item = &'a String>) {
         let Some(directory) = &self.directory else { return };
         let before = self.read();
         let mut known = before.clone();

@@ -28,41 +28,41 @@ use crate::http::QueryError;
 use crate::runtime::is_outage;
 use crate::runtime::{ExemptionStore, NoCluster, cluster_name, read_from_etcd, state_file_stem};
 
-pub(in crate::cli) enum Target {
+pub(crate) enum Target {
     Etcd(EtcdTarget),
     File(FileTarget),
 }
 
 /// A cluster in etcd.
-pub(in crate::cli) struct EtcdTarget {
-    pub(in crate::cli) store: EtcdStore,
-    pub(in crate::cli) prefix: String,
+pub(crate) struct EtcdTarget {
+    pub(crate) store: EtcdStore,
+    pub(crate) prefix: String,
     /// Finds the maestro of this cluster, and of no other.
-    pub(in crate::cli) maestro: Finder,
+    pub(crate) maestro: Finder,
 }
 
 /// The cluster of a running maestro that reads a YAML file, and whose state directory this process can see.
-pub(in crate::cli) struct FileTarget {
+pub(crate) struct FileTarget {
     /// The path of the YAML file, as specified on maestro's command line.
-    pub(in crate::cli) name: String,
+    pub(crate) name: String,
     /// The path of the copy of the active configuration in the state directory.
     copy: PathBuf,
-    pub(in crate::cli) tree: Tree,
-    pub(in crate::cli) maestro: Finder,
+    pub(crate) tree: Tree,
+    pub(crate) maestro: Finder,
 }
 
 /// The cluster that `drain`, `undrain`, `pause` and `resume` change.
-pub(in crate::cli) struct ExemptionTarget {
-    pub(in crate::cli) name: String,
-    pub(in crate::cli) cluster: Cluster,
-    pub(in crate::cli) store: ExemptionStore,
+pub(crate) struct ExemptionTarget {
+    pub(crate) name: String,
+    pub(crate) cluster: Cluster,
+    pub(crate) store: ExemptionStore,
     /// The options that have selected the cluster, each after a space, for a command that a message advises.
-    pub(in crate::cli) selector: String,
-    pub(in crate::cli) maestro: Finder,
+    pub(crate) selector: String,
+    pub(crate) maestro: Finder,
 }
 
 /// Resolves the cluster in etcd for a read-only command.
-pub(in crate::cli) async fn for_reading(selection: &Selection) -> anyhow::Result<EtcdTarget> {
+pub(crate) async fn for_reading(selection: &Selection) -> anyhow::Result<EtcdTarget> {
     let finder = selection.finder();
     let store = finder.store()?;
     let prefix = cluster_name(&store, finder.prefix.clone()).await?;
@@ -70,7 +70,7 @@ pub(in crate::cli) async fn for_reading(selection: &Selection) -> anyhow::Result
 }
 
 /// Reads the cluster from `--ldms_config` or, without that option, from etcd.
-pub(in crate::cli) async fn read_cluster(selection: &Selection) -> anyhow::Result<Cluster> {
+pub(crate) async fn read_cluster(selection: &Selection) -> anyhow::Result<Cluster> {
     match &selection.ldms_config {
         Some(path) => cli::read_cluster(path),
         None => for_reading(selection).await?.read().await,
@@ -78,7 +78,7 @@ pub(in crate::cli) async fn read_cluster(selection: &Selection) -> anyhow::Resul
 }
 
 /// Resolves the cluster in etcd into which `cluster`, the content of `--ldms_config`, is loaded.
-pub(in crate::cli) async fn for_loading(selection: &Selection, cluster: &Cluster) -> anyhow::Result<EtcdTarget> {
+pub(crate) async fn for_loading(selection: &Selection, cluster: &Cluster) -> anyhow::Result<EtcdTarget> {
     let yaml = selection.yaml()?;
     let prefix = selection.prefix.as_deref().or(selection.name_of_yaml());
     let prefix =
@@ -109,7 +109,7 @@ pub(in crate::cli) async fn for_loading(selection: &Selection, cluster: &Cluster
 }
 
 /// Resolves the cluster that `diff` compares with: that of a maestro without etcd, or the target of a load.
-pub(in crate::cli) async fn for_comparing(selection: &Selection, cluster: &Cluster) -> anyhow::Result<Target> {
+pub(crate) async fn for_comparing(selection: &Selection, cluster: &Cluster) -> anyhow::Result<Target> {
     let finder = selection.finder();
     if !selection.specifies_etcd()
         && let Ok(running) = RunningMaestro::find(&finder).await
@@ -135,7 +135,7 @@ pub(in crate::cli) async fn for_comparing(selection: &Selection, cluster: &Clust
 
 /// Resolves the cluster in etcd that `rollback` changes. A prefix alone stands for the cluster of the local maestro of
 /// that name, unless the default etcd has a cluster of that name too.
-pub(in crate::cli) async fn for_rollback(selection: &Selection) -> anyhow::Result<EtcdTarget> {
+pub(crate) async fn for_rollback(selection: &Selection) -> anyhow::Result<EtcdTarget> {
     let direct = without_discovery(selection).await;
     let Some(local) = local_cluster_of_prefix(selection).await else { return direct };
     if let Ok(target) = &direct
@@ -174,7 +174,7 @@ async fn local_cluster_of_prefix(selection: &Selection) -> Option<&LocalCluster>
 }
 
 /// Resolves the cluster in etcd that the settings alone name, as `delete` requires.
-pub(in crate::cli) async fn without_discovery(selection: &Selection) -> anyhow::Result<EtcdTarget> {
+pub(crate) async fn without_discovery(selection: &Selection) -> anyhow::Result<EtcdTarget> {
     named_in_etcd(selection, selection.finder_with(None)).await
 }
 
@@ -203,7 +203,7 @@ async fn named_in_etcd(selection: &Selection, finder: Finder) -> anyhow::Result<
 }
 
 /// Resolves the cluster whose drains or pauses a command changes.
-pub(in crate::cli) async fn for_exempting(selection: &Selection) -> anyhow::Result<ExemptionTarget> {
+pub(crate) async fn for_exempting(selection: &Selection) -> anyhow::Result<ExemptionTarget> {
     let resolve = async {
         let selector = selection.options();
         let (target, is_yaml_of_maestro) = match running_cluster(selection).await? {
@@ -339,7 +339,7 @@ pub(crate) async fn explain_missing_etcd(selection: &Selection, error: anyhow::E
 
 impl EtcdTarget {
     /// Returns whether a maestro is registered for the cluster.
-    pub(in crate::cli) async fn has_instances(&self) -> bool {
+    pub(crate) async fn has_instances(&self) -> bool {
         self.store.instances(&self.prefix).await.is_ok_and(|instances| !instances.is_empty())
     }
 
@@ -351,7 +351,7 @@ impl EtcdTarget {
         EtcdTarget { store, prefix, maestro }
     }
 
-    pub(in crate::cli) async fn read(&self) -> anyhow::Result<Cluster> {
+    pub(crate) async fn read(&self) -> anyhow::Result<Cluster> {
         read_from_etcd(&self.store, &self.prefix).await
     }
 

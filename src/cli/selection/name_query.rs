@@ -19,7 +19,7 @@ const MAX_EXPANDED_BYTES: usize = 64 << 20;
 
 /// Requests the list at `path` for `names`, or for all daemons if `names` is empty. `path` must end in `?` or in a
 /// query parameter. An item may appear twice if the names need several requests.
-pub(in crate::cli) async fn query_by_names<T: DeserializeOwned>(
+pub(crate) async fn query_by_names<T: DeserializeOwned>(
     maestro: &Finder,
     path: &str,
     names: &[String],

@@ -11,11 +11,11 @@ use crate::runtime::read_from_etcd;
 use crate::util::printable::shell_quoted;
 
 /// The start of each error that stops a command before it changes anything.
-pub(in crate::cli) const NOTHING_WRITTEN: &str = "nothing was written";
+pub(crate) const NOTHING_WRITTEN: &str = "nothing was written";
 
 /// Refuses to create the cluster `name` if etcd has mostly the same daemons under another name: a copy of a file would
 /// become a second cluster. If the name comes from `--prefix`, this is only a warning.
-pub(in crate::cli) async fn check_for_duplicate(
+pub(crate) async fn check_for_duplicate(
     store: &EtcdStore,
     name: &str,
     cluster: &Cluster,
@@ -43,7 +43,7 @@ pub(in crate::cli) async fn check_for_duplicate(
 }
 
 /// Refuses to replace the cluster `prefix` with a file that has the name and the daemons of another cluster in etcd.
-pub(in crate::cli) async fn check_yaml_is_not_for_another(
+pub(crate) async fn check_yaml_is_not_for_another(
     store: &EtcdStore,
     prefix: &str,
     name_of_yaml: &str,

@@ -15,30 +15,30 @@ use crate::util::address::is_loopback;
 use crate::util::printable::shell_quoted;
 
 /// A maestro that has responded.
-pub(in crate::cli) struct RunningMaestro {
-    pub(in crate::cli) address: String,
+pub(crate) struct RunningMaestro {
+    pub(crate) address: String,
     identity: Identity,
 }
 
 impl RunningMaestro {
     /// Queries the addresses that need no etcd for a maestro. The error is `None` if there is no such address.
-    pub(in crate::cli) async fn find(finder: &Finder) -> Result<RunningMaestro, Option<QueryError>> {
+    pub(crate) async fn find(finder: &Finder) -> Result<RunningMaestro, Option<QueryError>> {
         let response = query_any(&finder.direct_addresses(), "/identity", None).await;
         let Response { body, address, .. } = response.map_err(|mut errors| errors.pop())?;
         Ok(RunningMaestro { address, identity: body })
     }
 
     /// Returns the prefix of the cluster in etcd or the path of its YAML file, or `None` while the name is unknown.
-    pub(in crate::cli) fn cluster(&self) -> Option<String> {
+    pub(crate) fn cluster(&self) -> Option<String> {
         (!self.identity.cluster.is_empty()).then(|| self.identity.cluster.clone())
     }
 
-    pub(in crate::cli) fn reads_file(&self) -> bool {
+    pub(crate) fn reads_file(&self) -> bool {
         self.identity.etcd_members.is_empty()
     }
 
     /// Checks that this maestro runs the cluster `prefix` of this etcd.
-    pub(in crate::cli) async fn check_runs(&self, store: &EtcdStore, prefix: &str) -> anyhow::Result<()> {
+    pub(crate) async fn check_runs(&self, store: &EtcdStore, prefix: &str) -> anyhow::Result<()> {
         const ADVICE: &str = "Check --address, --cluster and --prefix, and the MAESTRO_* environment variables";
         let RunningMaestro { address, identity, .. } = self;
         if self.reads_file() {
@@ -76,7 +76,7 @@ impl RunningMaestro {
     }
 
     /// Returns whether this maestro is waiting for the first load into its etcd.
-    pub(in crate::cli) async fn awaits_load(&self) -> bool {
+    pub(crate) async fn awaits_load(&self) -> bool {
         let condition = self.configuration().await.and_then(|active| active.condition);
         condition.is_some_and(|condition| condition.code == ConfigMissing::CODE)
     }
@@ -87,14 +87,14 @@ impl RunningMaestro {
     }
 
     /// Returns whether two maestro instances on one host run the same cluster from the same etcd.
-    pub(in crate::cli) fn shares_cluster_with(&self, other: &RunningMaestro) -> bool {
+    pub(crate) fn shares_cluster_with(&self, other: &RunningMaestro) -> bool {
         let shares_etcd = self.identity.etcd_members.iter().any(|member| other.identity.etcd_members.contains(member));
         shares_etcd && self.cluster().is_some() && self.cluster() == other.cluster()
     }
 
     /// Returns the path and content of maestro's copy of the configuration. Fails unless this process sees the same
     /// state directory as maestro.
-    pub(in crate::cli) fn read_copy(&self) -> anyhow::Result<(PathBuf, Tree)> {
+    pub(crate) fn read_copy(&self) -> anyhow::Result<(PathBuf, Tree)> {
         let RunningMaestro { address, identity, .. } = self;
         let Some(copy) = identity.copy.as_deref().map(Path::new) else {
             bail!("the maestro at {address} has neither etcd nor a state directory. Start it with --state-dir");

@@ -46,7 +46,7 @@ pub enum LocalSource {
 
 /// Discovery finds several clusters, and no setting chooses between them.
 #[derive(Debug, thiserror::Error)]
-pub(in crate::cli) struct SeveralClusters(pub(in crate::cli) Vec<LocalCluster>);
+pub(crate) struct SeveralClusters(pub(crate) Vec<LocalCluster>);
 
 impl fmt::Display for SeveralClusters {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -56,17 +56,17 @@ impl fmt::Display for SeveralClusters {
 }
 
 impl Selection {
-    pub(in crate::cli) fn yaml(&self) -> anyhow::Result<&Path> {
+    pub(crate) fn yaml(&self) -> anyhow::Result<&Path> {
         self.ldms_config.as_deref().context("a YAML file is required")
     }
 
     /// Returns the cluster name for a load without `--prefix`: the name of the YAML file, without the extension.
-    pub(in crate::cli) fn name_of_yaml(&self) -> Option<&str> {
+    pub(crate) fn name_of_yaml(&self) -> Option<&str> {
         self.ldms_config.as_deref()?.file_stem().and_then(OsStr::to_str)
     }
 
     /// Returns the settings as options, each after a space.
-    pub(in crate::cli) fn options(&self) -> String {
+    pub(crate) fn options(&self) -> String {
         let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
         let values = [path(&self.ldms_config), path(&self.etcd_file), self.prefix.clone(), self.address.clone()];
         let options = ["ldms_config", "cluster", "prefix", "address"].into_iter().zip(values);
@@ -74,12 +74,12 @@ impl Selection {
     }
 
     /// Returns whether a flag or variable specifies that the cluster is in etcd.
-    pub(in crate::cli) fn specifies_etcd(&self) -> bool {
+    pub(crate) fn specifies_etcd(&self) -> bool {
         self.etcd_file.is_some() || self.prefix.is_some()
     }
 
     /// Returns the local cluster that the settings select, if they leave the choice to discovery.
-    pub(in crate::cli) fn discovered(&self) -> Result<Option<&LocalCluster>, SeveralClusters> {
+    pub(crate) fn discovered(&self) -> Result<Option<&LocalCluster>, SeveralClusters> {
         if let Some(address) = &self.address {
             return Ok(self.local.iter().find(|local| local.addresses.contains(address)));
         }
@@ -98,7 +98,7 @@ impl Selection {
     }
 
     /// Returns whether `--ldms_config` is the file that a local maestro reads, or has the name of its cluster in etcd.
-    pub(in crate::cli) fn yaml_matches(&self, local: &LocalCluster) -> bool {
+    pub(crate) fn yaml_matches(&self, local: &LocalCluster) -> bool {
         let Some(yaml) = &self.ldms_config else { return false };
         match &local.source {
             LocalSource::File(path) => yaml.canonicalize().is_ok_and(|yaml| Some(yaml) == path.canonicalize().ok()),
@@ -107,12 +107,12 @@ impl Selection {
     }
 
     /// Returns the [`Finder`] for a read-only command. With several local clusters, it tries the default address.
-    pub(in crate::cli) fn finder(&self) -> Finder {
+    pub(crate) fn finder(&self) -> Finder {
         self.finder_with(self.discovered().ok().flatten())
     }
 
     /// Returns a finder for these settings, with missing values taken from `local`.
-    pub(in crate::cli) fn finder_with(&self, local: Option<&LocalCluster>) -> Finder {
+    pub(crate) fn finder_with(&self, local: Option<&LocalCluster>) -> Finder {
         let mut finder = Finder {
             route: Route::Search,
             etcd_file: self.etcd_file.clone(),

@@ -20,7 +20,7 @@ pub struct BlockedPaths {
 }
 
 impl BlockedPaths {
-    pub(in crate::controller) fn new<'a>(
+    pub(crate) fn new<'a>(
         stuck: impl Iterator<Item = &'a Name>,
         bypassed: impl Iterator<Item = (&'a Name, &'a Name)>,
     ) -> BlockedPaths {
@@ -32,12 +32,12 @@ impl BlockedPaths {
 }
 
 impl Checkpoint {
-    pub(in crate::controller) fn blocked_paths(&self, aggregator: &Name) -> Option<&BlockedPaths> {
+    pub(crate) fn blocked_paths(&self, aggregator: &Name) -> Option<&BlockedPaths> {
         self.blocked.get(aggregator)
     }
 
     /// Writes nothing if the paths are recorded already.
-    pub(in crate::controller) fn record_blocked_paths(&mut self, aggregator: &Name, paths: BlockedPaths) {
+    pub(crate) fn record_blocked_paths(&mut self, aggregator: &Name, paths: BlockedPaths) {
         let paths = Some(paths).filter(|paths| *paths != BlockedPaths::default());
         if paths.as_ref() != self.blocked_paths(aggregator) {
             self.set_blocked_paths(aggregator, paths);

@@ -14,7 +14,7 @@ use crate::report::DownReason;
 use crate::util::{MonoTime, Name};
 
 #[derive(Debug, Default)]
-pub(in crate::controller) struct Daemons {
+pub(crate) struct Daemons {
     /// Boxed, because a `BTreeMap` leaves about half of its slots empty.
     managed: BTreeMap<Name, Box<Reconciler>>,
     /// The daemons of other maestro instances, as these instances publish them.
@@ -24,44 +24,44 @@ pub(in crate::controller) struct Daemons {
 
 impl Daemons {
     /// Returns the state of a daemon, if this maestro instance manages it.
-    pub(in crate::controller) fn get(&self, name: &Name) -> Option<&Reconciler> {
+    pub(crate) fn get(&self, name: &Name) -> Option<&Reconciler> {
         self.managed.get(name).map(Box::as_ref)
     }
 
-    pub(in crate::controller) fn get_mut(&mut self, name: &Name) -> Option<&mut Reconciler> {
+    pub(crate) fn get_mut(&mut self, name: &Name) -> Option<&mut Reconciler> {
         self.managed.get_mut(name).map(Box::as_mut)
     }
 
     /// Like [`Self::get_mut`], together with the reports of all samplers.
-    pub(in crate::controller) fn get_with_reports(&mut self, name: &Name) -> Option<(&mut Reconciler, &ReportTable)> {
+    pub(crate) fn get_with_reports(&mut self, name: &Name) -> Option<(&mut Reconciler, &ReportTable)> {
         Some((self.managed.get_mut(name)?, &self.reports))
     }
 
-    pub(in crate::controller) fn manages(&self, name: &Name) -> bool {
+    pub(crate) fn manages(&self, name: &Name) -> bool {
         self.managed.contains_key(name)
     }
 
-    pub(in crate::controller) fn manages_any(&self) -> bool {
+    pub(crate) fn manages_any(&self) -> bool {
         !self.managed.is_empty()
     }
 
     /// Returns the daemons that this maestro instance manages, ordered by name.
-    pub(in crate::controller) fn iter(&self) -> impl Iterator<Item = (&Name, &Reconciler)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Name, &Reconciler)> {
         self.managed.iter().map(|(name, daemon)| (name, daemon.as_ref()))
     }
 
     /// Returns the names of the daemons that this maestro instance manages, in order.
-    pub(in crate::controller) fn names(&self) -> impl Iterator<Item = &Name> {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &Name> {
         self.managed.keys()
     }
 
-    pub(in crate::controller) fn insert(&mut self, name: Name, daemon: Reconciler) {
+    pub(crate) fn insert(&mut self, name: Name, daemon: Reconciler) {
         self.managed.insert(name, Box::new(daemon));
     }
 
     /// Stops managing a daemon. If `site` still has the daemon, its last view is kept until another maestro instance
     /// publishes one. That instance may have been quicker, and then knows more than a view of an unconfigured daemon.
-    pub(in crate::controller) fn release(&mut self, name: &Name, site: &IndexedCluster) {
+    pub(crate) fn release(&mut self, name: &Name, site: &IndexedCluster) {
         if site.cluster.daemons.contains_key(name) {
             self.reports.release(name);
         } else {
@@ -77,7 +77,7 @@ impl Daemons {
     }
 
     /// Records what each daemon has to delete after a change of the configuration, and forgets removed remote daemons.
-    pub(in crate::controller) fn reconfigure(&mut self, before: &IndexedCluster, after: &IndexedCluster) {
+    pub(crate) fn reconfigure(&mut self, before: &IndexedCluster, after: &IndexedCluster) {
         record_removed_objects(
             before,
             after,
@@ -90,16 +90,16 @@ impl Daemons {
         self.reports.retain_remote(|name| after.cluster.daemons.contains_key(name));
     }
 
-    pub(in crate::controller) fn reports(&self) -> &ReportTable {
+    pub(crate) fn reports(&self) -> &ReportTable {
         &self.reports
     }
 
-    pub(in crate::controller) fn reports_mut(&mut self) -> &mut ReportTable {
+    pub(crate) fn reports_mut(&mut self) -> &mut ReportTable {
         &mut self.reports
     }
 
     /// Returns the producers of an aggregator whose hosts have changed address and whose daemons are down.
-    pub(in crate::controller) fn moved_and_down(&self, site: &IndexedCluster, aggregator: &Name) -> BTreeSet<Name> {
+    pub(crate) fn moved_and_down(&self, site: &IndexedCluster, aggregator: &Name) -> BTreeSet<Name> {
         let Some(group) = site.group_of(aggregator) else { return BTreeSet::new() };
         let Some(reconciler) = self.get(aggregator) else { return BTreeSet::new() };
         let is_down = |name: &Name| group.producers.get(name).is_some_and(|producer| !self.is_up(&producer.daemon));
@@ -108,7 +108,7 @@ impl Daemons {
 
     /// Returns the producers of an aggregator that are waiting for their next attempt to connect, although their
     /// daemons are up. A daemon about which nothing is published counts as up.
-    pub(in crate::controller) fn disconnected_and_up(&self, site: &IndexedCluster, aggregator: &Name) -> Vec<Name> {
+    pub(crate) fn disconnected_and_up(&self, site: &IndexedCluster, aggregator: &Name) -> Vec<Name> {
         let Some(group) = site.group_of(aggregator) else { return Vec::new() };
         let Some(reconciler) = self.get(aggregator) else { return Vec::new() };
         let is_up = |name: &&Name| group.producers.get(*name).is_some_and(|producer| self.may_be_up(&producer.daemon));
@@ -116,7 +116,7 @@ impl Daemons {
     }
 
     /// Returns the producers of an aggregator for which [`Self::is_down_and_resolved`] holds.
-    pub(in crate::controller) fn down_and_resolved(&self, site: &IndexedCluster, aggregator: &Name) -> BTreeSet<Name> {
+    pub(crate) fn down_and_resolved(&self, site: &IndexedCluster, aggregator: &Name) -> BTreeSet<Name> {
         let producers = self.get(aggregator).into_iter().flat_map(Reconciler::connecting_producers);
         let Some(group) = site.group_of(aggregator) else { return BTreeSet::new() };
         let is_resolved =
@@ -126,7 +126,7 @@ impl Daemons {
 
     /// Returns whether maestro's own attempts to connect prove that the host name of a producer resolves, and the
     /// producer needs that proof.
-    pub(in crate::controller) fn is_down_and_resolved(&self, site: &IndexedCluster, producer: &Producer) -> bool {
+    pub(crate) fn is_down_and_resolved(&self, site: &IndexedCluster, producer: &Producer) -> bool {
         let has_same_host = |(daemon, endpoint): (&Daemon, _)| {
             daemon.control_endpoint().is_some_and(|control| daemon.host_of(control) == daemon.host_of(endpoint))
         };
@@ -137,7 +137,7 @@ impl Daemons {
 
     /// Returns the producers of an aggregator that list no metric sets, and are aggregators that have none either. A new
     /// connection also lists none until its directory has arrived.
-    pub(in crate::controller) fn empty_aggregators(&self, site: &IndexedCluster, aggregator: &Name) -> BTreeSet<Name> {
+    pub(crate) fn empty_aggregators(&self, site: &IndexedCluster, aggregator: &Name) -> BTreeSet<Name> {
         let is_empty = |producer: &&Name| {
             let source = || self.up(&site.group_of(aggregator)?.producers.get(*producer)?.daemon);
             self.running(aggregator, producer).is_some_and(|view| view.is_connected && view.offered == 0)
@@ -148,17 +148,12 @@ impl Daemons {
     }
 
     /// Returns what another maestro instance has last published about a daemon.
-    pub(in crate::controller) fn remote(&self, name: &Name) -> Option<&SourceView> {
+    pub(crate) fn remote(&self, name: &Name) -> Option<&SourceView> {
         self.remote.get(name).map(|view| &view.source)
     }
 
     /// Stores what another maestro instance has published about a daemon. Returns the previous publication.
-    pub(in crate::controller) fn set_remote(
-        &mut self,
-        name: &Name,
-        source: SourceView,
-        now: MonoTime,
-    ) -> Option<SourceView> {
+    pub(crate) fn set_remote(&mut self, name: &Name, source: SourceView, now: MonoTime) -> Option<SourceView> {
         let mut view = DaemonView::remote(source);
         if let Some(previous) = self.remote.get(name) {
             view.since = if previous.contact.health() == view.contact.health() { previous.since } else { Some(now) };

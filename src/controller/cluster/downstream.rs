@@ -8,7 +8,7 @@ use crate::util::Name;
 
 /// Which aggregators of a group count as collecting a producer.
 #[derive(Clone, Copy)]
-pub(in crate::controller) enum Edges<'a> {
+pub(crate) enum Edges<'a> {
     /// All of them, because each may.
     Configured,
     /// Its owner, whether that is connected or not.
@@ -18,7 +18,7 @@ pub(in crate::controller) enum Edges<'a> {
 }
 
 /// The owners of producers, by the plans of this maestro instance.
-pub(in crate::controller) trait Owners {
+pub(crate) trait Owners {
     fn owner_of(&self, group: &Name, producer: &Name) -> Option<&Name>;
 
     fn owned_by(&self, aggregator: &Name) -> Vec<&Name>;
@@ -26,15 +26,15 @@ pub(in crate::controller) trait Owners {
 
 /// One step downstream: `aggregator` collects from `upstream`, under the name `producer`.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::controller) struct Hop<'a> {
-    pub(in crate::controller) upstream: &'a Name,
-    pub(in crate::controller) aggregator: &'a Name,
-    pub(in crate::controller) producer: &'a Name,
+pub(crate) struct Hop<'a> {
+    pub(crate) upstream: &'a Name,
+    pub(crate) aggregator: &'a Name,
+    pub(crate) producer: &'a Name,
 }
 
 impl Hop<'_> {
     /// Returns whether the hop leads to a higher level. Following such hops never leads in a circle.
-    pub(in crate::controller) fn ascends(&self, site: &IndexedCluster) -> bool {
+    pub(crate) fn ascends(&self, site: &IndexedCluster) -> bool {
         let level = |daemon: &Name| site.relations.group_of(daemon).map(|group| site.relations.level_of(group));
         level(self.aggregator) > level(self.upstream)
     }
@@ -42,7 +42,7 @@ impl Hop<'_> {
 
 /// Returns the hops of all levels downstream of a daemon, as far as they are ones to `follow`. Each hop comes after one
 /// that leads to its `upstream`.
-pub(in crate::controller) fn walk<'a>(
+pub(crate) fn walk<'a>(
     site: &'a IndexedCluster,
     daemon: &'a Name,
     edges: Edges<'a>,
@@ -63,7 +63,7 @@ pub(in crate::controller) fn walk<'a>(
 }
 
 /// Returns the hops from a daemon to the next level.
-pub(in crate::controller) fn hops_from<'a>(
+pub(crate) fn hops_from<'a>(
     site: &'a IndexedCluster,
     upstream: &'a Name,
     edges: Edges<'a>,
@@ -80,7 +80,7 @@ pub(in crate::controller) fn hops_from<'a>(
 }
 
 /// Returns the aggregators that may collect from a daemon, each with the daemon's producer name on that aggregator.
-pub(in crate::controller) fn collectors<'a>(
+pub(crate) fn collectors<'a>(
     site: &'a IndexedCluster,
     daemon: &Name,
 ) -> impl Iterator<Item = (&'a Name, &'a Name)> + use<'a> {

@@ -12,15 +12,15 @@ use crate::desired::IndexedCluster;
 use crate::util::Name;
 
 #[derive(Clone, Copy)]
-pub(in crate::controller) struct SetCounts<'a> {
-    pub(in crate::controller) site: &'a IndexedCluster,
-    pub(in crate::controller) views: &'a dyn DaemonViews,
-    pub(in crate::controller) owners: &'a dyn Owners,
+pub(crate) struct SetCounts<'a> {
+    pub(crate) site: &'a IndexedCluster,
+    pub(crate) views: &'a dyn DaemonViews,
+    pub(crate) owners: &'a dyn Owners,
 }
 
 impl SetCounts<'_> {
     /// Returns the estimate for each of some producers of an aggregator.
-    pub(in crate::controller) fn of<'p>(
+    pub(crate) fn of<'p>(
         self,
         aggregator: &Name,
         producers: impl IntoIterator<Item = &'p Name>,
@@ -48,11 +48,7 @@ impl SetCounts<'_> {
     }
 
     /// Returns those of some producers whose estimate rests on nothing, because no daemon on their path has shown a set.
-    pub(in crate::controller) fn unknown<'p>(
-        self,
-        aggregator: &Name,
-        producers: impl Iterator<Item = &'p Name>,
-    ) -> BTreeSet<Name> {
+    pub(crate) fn unknown<'p>(self, aggregator: &Name, producers: impl Iterator<Item = &'p Name>) -> BTreeSet<Name> {
         let relations = &self.site.relations;
         let Some(group) = relations.group_of(aggregator) else { return BTreeSet::new() };
         let has_sets = |group: &Name| {

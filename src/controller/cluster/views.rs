@@ -10,7 +10,7 @@ use crate::placement::Load;
 use crate::util::Name;
 
 /// Read access to the views of all daemons.
-pub(in crate::controller) trait DaemonViews {
+pub(crate) trait DaemonViews {
     /// Returns the view of a daemon; `None` if no maestro instance manages it, or if its instance has not published it.
     fn of(&self, daemon: &Name) -> Option<&DaemonView>;
 

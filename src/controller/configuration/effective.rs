@@ -14,15 +14,15 @@ use crate::util::Name;
 use crate::util::regex::{Pattern, escape};
 
 #[derive(Debug, PartialEq)]
-pub(in crate::controller) struct EffectiveCluster {
-    pub(in crate::controller) cluster: Arc<Cluster>,
+pub(crate) struct EffectiveCluster {
+    pub(crate) cluster: Arc<Cluster>,
     /// The aggregators in `cluster` that the configuration no longer has.
-    pub(in crate::controller) removed: BTreeSet<Name>,
+    pub(crate) removed: BTreeSet<Name>,
 }
 
 /// Returns the new cluster in effect: `configured`, plus the removed aggregators of `previous` that still have
 /// producers to hand over.
-pub(in crate::controller) fn effective_cluster(
+pub(crate) fn effective_cluster(
     configured: &Arc<Cluster>,
     previous: &IndexedCluster,
     has_work: impl Fn(&Name) -> bool,
@@ -89,7 +89,7 @@ fn keep_producer(group: &mut AggregatorGroup, previous: &AggregatorGroup, produc
 }
 
 /// Returns whether a removed aggregator has handed everything over, so that the cluster in effect must be rebuilt.
-pub(in crate::controller) fn has_finished_removal(state: &ClusterState) -> bool {
+pub(crate) fn has_finished_removal(state: &ClusterState) -> bool {
     state.drains.removed().any(|aggregator| !state.has_work(aggregator))
 }
 
@@ -106,7 +106,7 @@ pub(crate) fn match_renamed_groups<'a>(
 
 /// Returns the group that has most of the aggregators of a previous group. A group is named after its hostlist, so its
 /// name changes when an aggregator is added or removed.
-pub(in crate::controller) fn successor<'c>(cluster: &'c Cluster, previous_members: &[Name]) -> Option<&'c Name> {
+pub(crate) fn successor<'c>(cluster: &'c Cluster, previous_members: &[Name]) -> Option<&'c Name> {
     let overlap = |group: &AggregatorGroup| {
         group.aggregators.iter().filter(|name| previous_members.binary_search(name).is_ok()).count()
     };

@@ -17,7 +17,7 @@ use crate::util::{Name, NameSet, WallTime};
 
 /// Returns the shard (set of daemons) on which this maestro instance acts. A pause of all daemons suspends the
 /// instance.
-pub(in crate::controller) fn effective_shard(state: &ClusterState, assigned: &Shard) -> Shard {
+pub(crate) fn effective_shard(state: &ClusterState, assigned: &Shard) -> Shard {
     let is_paused = state.drains.commanded().cluster_wide_pause().is_some();
     Shard { daemons: assigned.daemons.clone(), is_suspended: assigned.is_suspended || is_paused }
 }
@@ -26,7 +26,7 @@ pub(in crate::controller) fn effective_shard(state: &ClusterState, assigned: &Sh
 ///
 /// A sampler that was up when it was drained must have restarted since the drain began. A new connection alone does not
 /// count.
-pub(in crate::controller) fn ended_drain(
+pub(crate) fn ended_drain(
     state: &ClusterState,
     daemon: &Name,
     has_restarted: bool,
@@ -41,7 +41,7 @@ pub(in crate::controller) fn ended_drain(
 }
 
 /// Returns the aggregators whose drain ends with the `new` exemptions, or that were undrained without having one.
-pub(in crate::controller) fn undrained_aggregators(state: &ClusterState, new: &Exemptions) -> NameSet {
+pub(crate) fn undrained_aggregators(state: &ClusterState, new: &Exemptions) -> NameSet {
     let old = state.drains.commanded();
     let ended = old.drained.keys().filter(|name| !new.drained.contains_key(*name));
     let requested = new.trial_requests.iter().filter(|(name, request)| old.trial_requests.get(*name) != Some(request));
@@ -49,13 +49,13 @@ pub(in crate::controller) fn undrained_aggregators(state: &ClusterState, new: &E
 }
 
 /// Returns the drained samplers, grouped by identical terms ([`Exemption`]) of their drain.
-pub(in crate::controller) fn drained_samplers(state: &ClusterState) -> Vec<Exempted> {
+pub(crate) fn drained_samplers(state: &ClusterState) -> Vec<Exempted> {
     let drained = state.drains.commanded().drained.iter();
     group_by_terms(drained.filter(|(daemon, _)| !state.is_aggregator(daemon) && is_configured(state, daemon)))
 }
 
 /// Returns the paused daemons, grouped by identical terms ([`Exemption`]) of their pause.
-pub(in crate::controller) fn paused_daemons(state: &ClusterState) -> Vec<Exempted> {
+pub(crate) fn paused_daemons(state: &ClusterState) -> Vec<Exempted> {
     group_by_terms(state.drains.commanded().paused.iter().filter(|(daemon, _)| is_configured(state, daemon)))
 }
 
@@ -65,7 +65,7 @@ fn is_configured(state: &ClusterState, daemon: &Name) -> bool {
 
 /// Returns the events for the pauses and sampler drains that differ from `previous`. The planner of an aggregator's
 /// group reports that aggregator's drain.
-pub(in crate::controller) fn events(state: &ClusterState, previous: &Exemptions, now: WallTime) -> Vec<ClusterEvent> {
+pub(crate) fn events(state: &ClusterState, previous: &Exemptions, now: WallTime) -> Vec<ClusterEvent> {
     let current = state.drains.commanded();
     let is_managed = |daemon: &Name| state.daemons.manages(daemon);
     // An unmanaged sampler is reported by the instance that plans its first group.

@@ -32,7 +32,7 @@ use self::containers::Records;
 use self::lookups::Lookups;
 use self::opening::Opening;
 use self::queries::Queries;
-pub(in crate::controller) use self::queries::UnreportedSet;
+pub(crate) use self::queries::UnreportedSet;
 pub(super) use self::round::Mode;
 use self::round::Round;
 use super::{ReconcileOutcome, Reconciler};
@@ -46,17 +46,17 @@ use crate::util::{MonoTime, Name, Now};
 
 /// What a store may know about the lists of metrics in the cluster.
 #[derive(Clone, Copy)]
-pub(in crate::controller) struct ListContext<'a> {
-    pub(in crate::controller) reports: &'a ReportTable,
+pub(crate) struct ListContext<'a> {
+    pub(crate) reports: &'a ReportTable,
     /// The names of the metrics that have been read, by digest.
-    pub(in crate::controller) names: &'a BTreeMap<u64, Vec<String>>,
+    pub(crate) names: &'a BTreeMap<u64, Vec<String>>,
     /// The list that owns the container of each policy on another member of the group.
-    pub(in crate::controller) owners_elsewhere: &'a BTreeMap<Name, u64>,
+    pub(crate) owners_elsewhere: &'a BTreeMap<Name, u64>,
 }
 
 /// The bindings of the current process of one aggregator.
 #[derive(Debug, Default)]
-pub(in crate::controller) struct Bindings {
+pub(crate) struct Bindings {
     /// By policy.
     attempts: BTreeMap<Name, Attempt>,
     lookups: Lookups,
@@ -78,29 +78,29 @@ struct Attempt {
 
 /// The state of a configured policy, as the last reconciliation has found it.
 #[derive(Debug, Default)]
-pub(in crate::controller) struct Followed {
+pub(crate) struct Followed {
     /// The running derived policies, by name.
-    pub(in crate::controller) derived: BTreeMap<Name, DerivedPolicy>,
+    pub(crate) derived: BTreeMap<Name, DerivedPolicy>,
     /// The configured policy is left out on purpose, because no set has its list.
     is_unneeded: bool,
     /// No offered set goes to the configured container.
-    pub(in crate::controller) is_bypassed: bool,
+    pub(crate) is_bypassed: bool,
     /// Another list would get a policy.
-    pub(in crate::controller) can_bind: bool,
+    pub(crate) can_bind: bool,
 }
 
 #[derive(Debug)]
-pub(in crate::controller) struct DerivedPolicy {
-    pub(in crate::controller) container: String,
-    pub(in crate::controller) is_packed: bool,
+pub(crate) struct DerivedPolicy {
+    pub(crate) container: String,
+    pub(crate) is_packed: bool,
     /// The plugin of its sets and that of the configured container, if they differ.
-    pub(in crate::controller) plugins: Option<(Name, Name)>,
-    pub(in crate::controller) sets: HashSet<String>,
+    pub(crate) plugins: Option<(Name, Name)>,
+    pub(crate) sets: HashSet<String>,
 }
 
 impl Followed {
     /// Returns the derived policy that stores a set.
-    pub(in crate::controller) fn policy_for(&self, set: &str) -> Option<&Name> {
+    pub(crate) fn policy_for(&self, set: &str) -> Option<&Name> {
         self.derived.iter().find(|(_, policy)| policy.sets.contains(set)).map(|(name, _)| name)
     }
 }
@@ -111,12 +111,12 @@ impl Bindings {
         Bindings { queries: self.queries.after_restart(), ..Bindings::default() }
     }
 
-    pub(in crate::controller) fn followed(&self) -> &BTreeMap<Name, Followed> {
+    pub(crate) fn followed(&self) -> &BTreeMap<Name, Followed> {
         &self.followed
     }
 
     /// Returns the shape of a set according to the aggregator's directory.
-    pub(in crate::controller) fn listed_shape(&self, set: &str) -> Option<Shape> {
+    pub(crate) fn listed_shape(&self, set: &str) -> Option<Shape> {
         self.queries.listed(set)?
     }
 
@@ -216,7 +216,7 @@ impl Reconciler {
     }
 
     /// Takes the sets without a report from a survey. Returns whether there are any.
-    pub(in crate::controller) fn set_unreported(&mut self, sets: Vec<UnreportedSet>) -> bool {
+    pub(crate) fn set_unreported(&mut self, sets: Vec<UnreportedSet>) -> bool {
         let Some(bindings) = &mut self.stores.bindings else { return false };
         let has_any = sets.iter().any(|set| set.is_advancing);
         bindings.queries.set_unreported(sets);
@@ -229,7 +229,7 @@ impl Reconciler {
         }
     }
 
-    pub(in crate::controller) fn bindings(&self) -> Option<&Bindings> {
+    pub(crate) fn bindings(&self) -> Option<&Bindings> {
         self.stores.bindings.as_deref()
     }
 }
@@ -239,7 +239,7 @@ fn binds(wanted: &PolicyWanted) -> bool {
 }
 
 /// Returns the list that owns the container of each policy, according to the records of some aggregators.
-pub(in crate::controller) fn recorded_owners<'a>(
+pub(crate) fn recorded_owners<'a>(
     site: &IndexedCluster,
     aggregators: impl Iterator<Item = (&'a Name, &'a Columns)>,
 ) -> BTreeMap<Name, u64> {

@@ -43,20 +43,20 @@ const MAX_SETS_BY_NAME: usize = 50;
 
 /// The size and the state of the producers that a daemon's boosts fetch from.
 #[derive(Debug, Default)]
-pub(in crate::controller) struct BoostSources {
+pub(crate) struct BoostSources {
     /// The estimated number of each producer's metric sets.
-    pub(in crate::controller) sets: BTreeMap<Name, usize>,
+    pub(crate) sets: BTreeMap<Name, usize>,
     /// The producers whose estimate rests on no observation.
-    pub(in crate::controller) uncounted: BTreeSet<Name>,
+    pub(crate) uncounted: BTreeSet<Name>,
     /// The producers that are aggregators, and are silent or still run a boost themselves.
-    pub(in crate::controller) busy: BTreeSet<Name>,
+    pub(crate) busy: BTreeSet<Name>,
     /// The producers that may offer sets in a handover, which another member of the daemon's group still collects.
-    pub(in crate::controller) overlapping: BTreeSet<Name>,
+    pub(crate) overlapping: BTreeSet<Name>,
 }
 
 /// The boosts of one daemon.
 #[derive(Debug, Default)]
-pub(in crate::controller) struct Boosts {
+pub(crate) struct Boosts {
     active: Vec<Boost>,
     bridges: Bridges,
     /// The number of boosts so far, which makes their names unique.
@@ -71,7 +71,7 @@ pub(in crate::controller) struct Boosts {
 
 /// How far a clean stop of maestro has got.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::controller) enum ExitStage {
+pub(crate) enum ExitStage {
     /// No boost waits for its tick. Those of a start or an overlap end, and the others may finish.
     Finishing,
     /// Only the boosts stay whose end would lose a sample, at a slow pace.
@@ -266,7 +266,7 @@ impl Boosts {
     }
 
     /// Returns the boosts that the daemon should run now.
-    pub(in crate::controller) fn due(&self, now: MonoTime) -> Vec<BoostConfig> {
+    pub(crate) fn due(&self, now: MonoTime) -> Vec<BoostConfig> {
         let due = self.active.iter().filter(|boost| boost.is_due(now)).map(Boost::config);
         due.chain(self.bridges.configs()).cloned().collect()
     }
@@ -326,62 +326,62 @@ impl Boosts {
     }
 
     /// Returns when a boost for all sets of a producer starts, or has started.
-    pub(in crate::controller) fn start_for_all_sets(&self, producer: &Name) -> Option<MonoTime> {
+    pub(crate) fn start_for_all_sets(&self, producer: &Name) -> Option<MonoTime> {
         self.of_new_copies(producer).filter(|boost| boost.is_for_all_sets()).map(Boost::starts_at).min()
     }
 
     /// Returns when the earliest boost for a producer starts, or has started.
-    pub(in crate::controller) fn start_for(&self, producer: &Name) -> Option<MonoTime> {
+    pub(crate) fn start_for(&self, producer: &Name) -> Option<MonoTime> {
         self.of_new_copies(producer).map(Boost::starts_at).min()
     }
 
     /// Like [`Self::start_for`], but only for boosts that await one of `sets`.
-    pub(in crate::controller) fn start_for_sets(&self, producer: &Name, sets: &[&str]) -> Option<MonoTime> {
+    pub(crate) fn start_for_sets(&self, producer: &Name, sets: &[&str]) -> Option<MonoTime> {
         self.of_new_copies(producer).filter(|boost| boost.awaits_any(sets)).map(Boost::starts_at).min()
     }
 
     /// Returns whether a running boost would fetch one of `sets` from a producer. A boost for many sets also fetches
     /// those that it does not await.
-    pub(in crate::controller) fn fetches_any(&self, producer: &Name, sets: &[&str], now: MonoTime) -> bool {
+    pub(crate) fn fetches_any(&self, producer: &Name, sets: &[&str], now: MonoTime) -> bool {
         self.of_new_copies(producer)
             .any(|boost| boost.is_due(now) && (!boost.names_its_sets() || boost.awaits_any(sets)))
     }
 
     /// Returns whether the temporary updater of this name may fetch one of `sets`. An unknown one may fetch any.
-    pub(in crate::controller) fn may_fetch(&self, name: &Name, sets: &[&str]) -> bool {
+    pub(crate) fn may_fetch(&self, name: &Name, sets: &[&str]) -> bool {
         let boost = self.active.iter().find(|boost| boost.config().name == *name);
         boost.is_none_or(|boost| !boost.names_its_sets() || boost.awaits_any(sets))
     }
 
     /// Returns whether a boost for a producer has had to wait for a tick, or still has to.
-    pub(in crate::controller) fn is_deferred(&self, producer: &Name) -> bool {
+    pub(crate) fn is_deferred(&self, producer: &Name) -> bool {
         self.of_new_copies(producer).any(Boost::delays_sets)
     }
 
     /// Returns whether a new copy of a metric set is overdue for its first sample.
-    pub(in crate::controller) fn has_overdue_copies(&self, now: MonoTime) -> bool {
+    pub(crate) fn has_overdue_copies(&self, now: MonoTime) -> bool {
         self.active.iter().any(|boost| boost.kind != BoostKind::Probe && boost.overdue_at <= now)
     }
 
     /// Returns whether the daemon is fetching the first samples of a group that starts.
-    pub(in crate::controller) fn is_starting(&self) -> bool {
+    pub(crate) fn is_starting(&self) -> bool {
         self.active.iter().any(|boost| boost.kind == BoostKind::Start)
     }
 
     /// Returns whether a boost for new copies runs, or is about to.
-    pub(in crate::controller) fn is_fetching_new_copies(&self, now: MonoTime) -> bool {
+    pub(crate) fn is_fetching_new_copies(&self, now: MonoTime) -> bool {
         self.active.iter().any(|boost| boost.kind != BoostKind::Probe && boost.is_due(now))
     }
 
-    pub(in crate::controller) fn producers(&self) -> BTreeSet<&Name> {
+    pub(crate) fn producers(&self) -> BTreeSet<&Name> {
         self.active.iter().flat_map(|boost| &boost.config().producers).collect()
     }
 
-    pub(in crate::controller) fn running_intervals(&self, now: MonoTime) -> impl Iterator<Item = Duration> {
+    pub(crate) fn running_intervals(&self, now: MonoTime) -> impl Iterator<Item = Duration> {
         self.active.iter().filter(move |boost| boost.is_due(now)).map(Boost::interval)
     }
 
-    pub(in crate::controller) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.active.len()
     }
 

@@ -14,33 +14,33 @@ use crate::util::{MonoTime, Name, Now, WallTime};
 
 /// A plugin that should be sampling and is not.
 #[derive(Debug)]
-pub(in crate::controller) struct PluginFault {
-    pub(in crate::controller) plugin: Name,
-    pub(in crate::controller) fault: SamplingFault,
+pub(crate) struct PluginFault {
+    pub(crate) plugin: Name,
+    pub(crate) fault: SamplingFault,
     /// The names of the plugin's metric sets.
-    pub(in crate::controller) sets: Vec<String>,
+    pub(crate) sets: Vec<String>,
     /// The schedule on which the plugin should have sampled, if it is known.
-    pub(in crate::controller) schedule: Option<Ticks>,
-    pub(in crate::controller) since: MonoTime,
+    pub(crate) schedule: Option<Ticks>,
+    pub(crate) since: MonoTime,
     /// The daemon's reply, if it rejects the plugin.
-    pub(in crate::controller) rejection: Option<Name>,
+    pub(crate) rejection: Option<Name>,
 }
 
 impl Reconciler {
-    pub(in crate::controller) fn copies(&self) -> &SetCopies {
+    pub(crate) fn copies(&self) -> &SetCopies {
         &self.copies
     }
 
-    pub(in crate::controller) fn take_copies(&mut self) -> SetCopies {
+    pub(crate) fn take_copies(&mut self) -> SetCopies {
         std::mem::take(&mut self.copies)
     }
 
-    pub(in crate::controller) fn sampling(&self) -> &SamplingTracker {
+    pub(crate) fn sampling(&self) -> &SamplingTracker {
         &self.sampling
     }
 
     /// Returns the metric sets to query for a quick check of a producer.
-    pub(in crate::controller) fn watched_sets(&self, producer: &Name) -> Vec<String> {
+    pub(crate) fn watched_sets(&self, producer: &Name) -> Vec<String> {
         let watched: Vec<String> = self.copies.watched(producer).map(|(set, _)| set.to_string()).collect();
         if !watched.is_empty() {
             return watched;
@@ -50,11 +50,7 @@ impl Reconciler {
     }
 
     /// Records the metric sets that the daemon has listed. Returns when each producer last delivered a new sample.
-    pub(in crate::controller) fn record_collected(
-        &mut self,
-        collected: Collected,
-        now: Now,
-    ) -> BTreeMap<Name, ProducerProgress> {
+    pub(crate) fn record_collected(&mut self, collected: Collected, now: Now) -> BTreeMap<Name, ProducerProgress> {
         let stored = collected.stored.clone();
         let is_complete = collected.queried_sets.is_none();
         let progress = self.copies.record(collected, now.mono);
@@ -72,17 +68,17 @@ impl Reconciler {
         progress
     }
 
-    pub(in crate::controller) fn set_subscriptions(&mut self, surveyed: Vec<Subscribed>) {
+    pub(crate) fn set_subscriptions(&mut self, surveyed: Vec<Subscribed>) {
         self.view.subscriptions = surveyed;
     }
 
     /// Returns whether that has changed.
-    pub(in crate::controller) fn set_stalled(&mut self, is_stalled: bool) -> bool {
+    pub(crate) fn set_stalled(&mut self, is_stalled: bool) -> bool {
         std::mem::replace(&mut self.view.is_stalled, is_stalled) != is_stalled
     }
 
     /// Records which responses of a survey were too large or unreadable. Returns whether that has changed.
-    pub(in crate::controller) fn record_readability(&mut self, survey: &Collected) -> bool {
+    pub(crate) fn record_readability(&mut self, survey: &Collected) -> bool {
         let mut unreadable = self.copies.unreadable.clone();
         for (verb, result) in &survey.readings {
             match result {
@@ -99,18 +95,18 @@ impl Reconciler {
     }
 
     /// Returns whether maestro has started a regular updater on the daemon since then.
-    pub(in crate::controller) fn has_started_updater_since(&self, time: WallTime) -> bool {
+    pub(crate) fn has_started_updater_since(&self, time: WallTime) -> bool {
         self.boosts.regular_started_at() >= Some(time)
     }
 
     /// Returns whether a one-off query is waiting for the next reconciliation.
-    pub(in crate::controller) fn needs_producer_poll(&self) -> bool {
+    pub(crate) fn needs_producer_poll(&self) -> bool {
         self.refresh.is_producer_poll_pending()
     }
 
     /// Sets the [`Flow`] (whether new samples arrive) of some producers. Returns whether one of them has entered or
     /// left a stuck state.
-    pub(in crate::controller) fn update_flows(&mut self, flows: Vec<(Name, Flow)>) -> bool {
+    pub(crate) fn update_flows(&mut self, flows: Vec<(Name, Flow)>) -> bool {
         let mut has_changed = false;
         for (producer, flow) in flows {
             let Some(view) = self.view.producers.get_mut(&producer) else { continue };
@@ -123,7 +119,7 @@ impl Reconciler {
 
     /// Forgets whether samples arrive from a producer whose daemon is up again. Only later polls can show whether its
     /// connection is dead.
-    pub(in crate::controller) fn reset_flow(&mut self, producer: &Name) {
+    pub(crate) fn reset_flow(&mut self, producer: &Name) {
         self.copies.reset_pending_fetches(producer);
         if let Some(view) = self.view.producers.get_mut(producer) {
             view.flow = Flow::default();
@@ -132,17 +128,14 @@ impl Reconciler {
 
     /// Returns the commands that a daemon has refused, if it is up and the refusals were reported. Omits plugins that
     /// have nothing to sample on its host.
-    pub(in crate::controller) fn refusals(
-        &self,
-        plugin_stats: &PluginStats,
-    ) -> impl Iterator<Item = (&Subject, &Refusal)> {
+    pub(crate) fn refusals(&self, plugin_stats: &PluginStats) -> impl Iterator<Item = (&Subject, &Refusal)> {
         let absent = self.faults(plugin_stats).into_iter().filter(|plugin| plugin.fault == SamplingFault::Absent);
         let absent: Vec<Subject> = absent.map(|fault| Subject::Plugin(fault.plugin)).collect();
         self.gate.retries.refusals().filter(move |(subject, _)| self.is_up() && !absent.contains(subject))
     }
 
     /// Returns the plugins that should be sampling and are not.
-    pub(in crate::controller) fn faults(&self, plugin_stats: &PluginStats) -> Vec<PluginFault> {
+    pub(crate) fn faults(&self, plugin_stats: &PluginStats) -> Vec<PluginFault> {
         if !self.is_up() {
             return Vec::new();
         }
@@ -165,7 +158,7 @@ impl Reconciler {
     }
 
     /// Returns whether a plugin has stopped sampling, so that the daemon needs reconciling to restart it.
-    pub(in crate::controller) fn has_interrupted_plugin(&self, plugin_stats: &PluginStats) -> bool {
+    pub(crate) fn has_interrupted_plugin(&self, plugin_stats: &PluginStats) -> bool {
         self.faults(plugin_stats).iter().any(|plugin| plugin.fault.is_interruption())
     }
 

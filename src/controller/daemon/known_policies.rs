@@ -64,7 +64,7 @@ impl Reconciler {
     }
 
     /// Takes the files as those that the new policies have loaded. Returns whether any file matters to the daemon.
-    pub(in crate::controller) fn on_decompositions_read(&mut self, files: &Decompositions) -> bool {
+    pub(crate) fn on_decompositions_read(&mut self, files: &Decompositions) -> bool {
         for policy in &std::mem::take(&mut self.stores.known.unread) {
             let loaded = self.decomposition_path(policy).and_then(|path| files.get(path)).cloned();
             self.stores.known.decompositions.insert(policy.clone(), loaded);
@@ -81,11 +81,11 @@ impl Reconciler {
     }
 
     /// Returns whether a policy is known to have only the `metrics` of its configuration.
-    pub(in crate::controller) fn has_created(&self, policy: &Name) -> bool {
+    pub(crate) fn has_created(&self, policy: &Name) -> bool {
         self.stores.known.contains(policy)
     }
 
-    pub(in crate::controller) fn loaded_decomposition(&self, policy: &Name) -> Option<&Decomposition> {
+    pub(crate) fn loaded_decomposition(&self, policy: &Name) -> Option<&Decomposition> {
         self.stores.known.decompositions.get(policy)?.as_ref()
     }
 

@@ -18,7 +18,7 @@ impl Reconciler {
     /// Translates the object names in a report to those that the controller uses. Returns an event when it
     /// first finds that another cluster has configured the aggregator. `cluster` is this cluster's name in
     /// etcd, or its file's path.
-    pub(in crate::controller) fn strip_name_prefix(
+    pub(crate) fn strip_name_prefix(
         &mut self,
         report: &mut Report,
         site: &IndexedCluster,

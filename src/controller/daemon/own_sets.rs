@@ -13,7 +13,7 @@ use crate::util::Name;
 
 impl Reconciler {
     /// Returns the daemon's current report; `None` while it is unknown whether the daemon is up.
-    pub(in crate::controller) fn report(
+    pub(crate) fn report(
         &self,
         site: &IndexedCluster,
         plugin_stats: &PluginStats,

@@ -21,8 +21,8 @@ use crate::report::catalog::events::daemons::ExternalChangeDetected;
 use crate::util::{Name, NameSet, Now};
 
 /// A reconciliation whose changes have passed the daemon's own filters, or wait in one.
-pub(in crate::controller) struct Proposal {
-    pub(in crate::controller) changes: GatedChanges,
+pub(crate) struct Proposal {
+    pub(crate) changes: GatedChanges,
     assignment: Arc<Assignment>,
     config: DaemonConfig,
     withheld: Vec<Withheld>,
@@ -34,7 +34,7 @@ pub(in crate::controller) struct Proposal {
 impl Reconciler {
     /// Returns the changes that bring the daemon closer to its desired state; `None` if it cannot take any now. The
     /// caller must pass the proposal to [`Reconciler::conclude`].
-    pub(in crate::controller) fn propose(
+    pub(crate) fn propose(
         &mut self,
         mut context: ReconcileContext<'_>,
         outcome: &mut ReconcileOutcome,
@@ -120,7 +120,7 @@ impl Reconciler {
     /// Orders the changes that are due. If there are none, may order a query instead.
     ///
     /// The caller passes the order through [`Reconciler::dispatch`] before sending it.
-    pub(in crate::controller) fn conclude(
+    pub(crate) fn conclude(
         &mut self,
         proposal: Proposal,
         site: &IndexedCluster,
@@ -173,7 +173,7 @@ impl Reconciler {
     }
 
     /// Marks a request as in flight, and returns it with this cluster's prefix, if any, added to the object names.
-    pub(in crate::controller) fn dispatch(&mut self, mut order: ApplyRequest) -> ApplyRequest {
+    pub(crate) fn dispatch(&mut self, mut order: ApplyRequest) -> ApplyRequest {
         self.in_flight = Some(Arc::clone(&order.changes));
         self.add_name_prefix(&mut order);
         order

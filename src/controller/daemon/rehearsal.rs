@@ -24,7 +24,7 @@ pub(crate) struct Intent<'a> {
 
 impl Reconciler {
     /// Returns the intent and the findings. A busy daemon does not report its state, so there is no intent for it.
-    pub(in crate::controller) fn rehearse(
+    pub(crate) fn rehearse(
         &mut self,
         site: &IndexedCluster,
         schedule: &UpdateSchedule,

@@ -10,13 +10,13 @@ use crate::util::{Now, WallTime};
 
 impl Reconciler {
     /// Returns whether the daemon may have an updater to retire because of its offset.
-    pub(in crate::controller) fn has_old_offset(&self, site: &IndexedCluster) -> bool {
+    pub(crate) fn has_old_offset(&self, site: &IndexedCluster) -> bool {
         let configured = || site.group_of(self.name()).into_iter().flat_map(|group| &group.updaters);
         self.regular_updaters().any(|found| configured().any(|wanted| has_other_offset(found, wanted)))
     }
 
     /// Returns since when the daemon has been running an updater at each configured offset.
-    pub(in crate::controller) fn rescheduled(&self, site: &IndexedCluster, now: Now) -> Rescheduled {
+    pub(crate) fn rescheduled(&self, site: &IndexedCluster, now: Now) -> Rescheduled {
         let lacks = |wanted: &Updater| {
             let mut alike = self.regular_updaters().filter(|found| Some(found.interval_us) == wanted.interval.us());
             alike.clone().next().is_some() && alike.all(|found| has_other_offset(found, wanted))
@@ -29,7 +29,7 @@ impl Reconciler {
     }
 
     /// Returns the ticks of the regular updaters that maestro has created, whatever the configuration says now.
-    pub(in crate::controller) fn running_ticks(&self) -> impl Iterator<Item = Ticks> {
+    pub(crate) fn running_ticks(&self) -> impl Iterator<Item = Ticks> {
         let own = self.regular_updaters().filter(|found| is_made_by_maestro(&found.name));
         own.filter(|found| !found.name.starts_with(BoostConfig::PREFIX) && found.interval_us > 0).filter_map(|found| {
             let offset_us = found.offset_us?.rem_euclid(found.interval_us).unsigned_abs();

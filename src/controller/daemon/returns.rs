@@ -84,12 +84,12 @@ impl Returns {
 }
 
 impl Reconciler {
-    pub(in crate::controller) fn awaits_batch(&self, producer: &Name) -> bool {
+    pub(crate) fn awaits_batch(&self, producer: &Name) -> bool {
         self.returns.expected.contains_key(producer)
     }
 
     /// Adds sets that have come back to the upstream aggregator behind `producer` to the next batch of boosts.
-    pub(in crate::controller) fn on_upstream_sets_returned(&mut self, producer: &Name, sets: &ReturnedSets) {
+    pub(crate) fn on_upstream_sets_returned(&mut self, producer: &Name, sets: &ReturnedSets) {
         if self.is_up_or_silent() {
             self.returns.add_named(producer.clone(), sets.clone());
         }

@@ -9,7 +9,7 @@ use crate::util::MonoTime;
 
 impl Reconciler {
     /// Records that an aggregator has responded to the first probe of a connection.
-    pub(in crate::controller) fn on_first_response(&mut self, now: MonoTime) {
+    pub(crate) fn on_first_response(&mut self, now: MonoTime) {
         if let Some(silence) = self.silence_mut() {
             silence.answered_at.get_or_insert(now);
         }
@@ -17,40 +17,40 @@ impl Reconciler {
     }
 
     /// Records that an attempt to connect has failed, without counting the daemon as down.
-    pub(in crate::controller) fn on_inconclusive_attempt(&mut self) {
+    pub(crate) fn on_inconclusive_attempt(&mut self) {
         self.view.is_being_queried = false;
     }
 
     /// Records the start of a silence. A silence that has already begun keeps its times.
-    pub(in crate::controller) fn on_silent(&mut self, silence: Suspect) {
+    pub(crate) fn on_silent(&mut self, silence: Suspect) {
         if matches!(self.view.contact, Contact::Responding) {
             self.view.contact = Contact::Silent(Box::new(silence));
         }
     }
 
-    pub(in crate::controller) fn silence_mut(&mut self) -> Option<&mut Suspect> {
+    pub(crate) fn silence_mut(&mut self) -> Option<&mut Suspect> {
         self.view.contact.silence_mut()
     }
 
     /// Records that an attempt to connect has not reached the process.
-    pub(in crate::controller) fn on_unreachable(&mut self) {
+    pub(crate) fn on_unreachable(&mut self) {
         if let Some(silence) = self.silence_mut() {
             silence.was_unreachable = true;
         }
     }
 
     /// Records that the daemon has completed a query or an order.
-    pub(in crate::controller) fn on_heard(&mut self, now: MonoTime) {
+    pub(crate) fn on_heard(&mut self, now: MonoTime) {
         self.view.responsiveness.heard_at = now;
     }
 
     /// See [`Responsiveness::on_late_tick`].
-    pub(in crate::controller) fn on_late_tick(&mut self, now: MonoTime) -> bool {
+    pub(crate) fn on_late_tick(&mut self, now: MonoTime) -> bool {
         self.view.responsiveness.on_late_tick(now)
     }
 
     /// Records a response of the same process.
-    pub(in crate::controller) fn on_responding(&mut self, now: MonoTime) {
+    pub(crate) fn on_responding(&mut self, now: MonoTime) {
         if let Some(silence) = self.view.contact.take_silence() {
             // The network, or a delay that every response has, is not the fault of a boost.
             let may_be_overload =

@@ -43,19 +43,14 @@ impl SlowReconnects {
 }
 
 /// Returns the duration of a `reconnect` interval, if it is so long that maestro does not wait for it.
-pub(in crate::controller) fn if_slow(reconnect: &Interval) -> Option<Duration> {
+pub(crate) fn if_slow(reconnect: &Interval) -> Option<Duration> {
     reconnect.duration().filter(|wait| *wait > MAX_RECONNECT_WAIT)
 }
 
 impl Reconciler {
     /// Records that the daemon behind a producer is up again. `served_until` is from its view. Returns whether the
     /// aggregator needs reconciling.
-    pub(in crate::controller) fn on_source_returned(
-        &mut self,
-        producer: &Name,
-        served_until: Option<WallTime>,
-        now: Now,
-    ) -> bool {
+    pub(crate) fn on_source_returned(&mut self, producer: &Name, served_until: Option<WallTime>, now: Now) -> bool {
         if !self.is_up() {
             return false;
         }
@@ -68,7 +63,7 @@ impl Reconciler {
     }
 
     /// Returns the producers that are waiting for their next attempt to connect.
-    pub(in crate::controller) fn disconnected_producers(&self) -> impl Iterator<Item = &Name> {
+    pub(crate) fn disconnected_producers(&self) -> impl Iterator<Item = &Name> {
         let unconnected = self.view.producers.iter().filter(|(_, view)| view.is_started && !view.is_connected);
         unconnected.map(|(name, _)| name).filter(|name| {
             self.observed.producers.get(*name).is_some_and(|observed| observed.state == ProducerState::Disconnected)
@@ -76,7 +71,7 @@ impl Reconciler {
     }
 
     /// Returns the producers that should be connected.
-    pub(in crate::controller) fn connecting_producers(&self) -> impl Iterator<Item = &Name> {
+    pub(crate) fn connecting_producers(&self) -> impl Iterator<Item = &Name> {
         self.assignment.iter().flat_map(|own| own.started.iter().chain(&own.standbys))
     }
 

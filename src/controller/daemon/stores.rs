@@ -42,42 +42,38 @@ pub(super) struct StoreState {
 
 impl Reconciler {
     /// Returns whether the policies that refuse all current metrics have changed.
-    pub(in crate::controller) fn set_refusing_policies(
-        &mut self,
-        policies: &BTreeMap<Name, RefusedSets>,
-        now: MonoTime,
-    ) -> bool {
+    pub(crate) fn set_refusing_policies(&mut self, policies: &BTreeMap<Name, RefusedSets>, now: MonoTime) -> bool {
         self.view.refusing_policies.update(policies, now)
     }
 
-    pub(in crate::controller) fn columns(&self) -> &Columns {
+    pub(crate) fn columns(&self) -> &Columns {
         &self.stores.columns
     }
 
-    pub(in crate::controller) fn set_columns(&mut self, columns: Columns) {
+    pub(crate) fn set_columns(&mut self, columns: Columns) {
         self.stores.row_bytes.retain(|table, _| columns.contains_key(table));
         self.stores.columns = columns;
     }
 
-    pub(in crate::controller) fn set_containers(&mut self, containers: Vec<DerivedContainer>) {
+    pub(crate) fn set_containers(&mut self, containers: Vec<DerivedContainer>) {
         self.view.containers = containers;
     }
 
-    pub(in crate::controller) fn first_digest(&self, policy: &Name) -> Option<u64> {
+    pub(crate) fn first_digest(&self, policy: &Name) -> Option<u64> {
         self.stores.first_digests.get(policy).copied()
     }
 
-    pub(in crate::controller) fn record_first_digest(&mut self, policy: Name, digest: u64) {
+    pub(crate) fn record_first_digest(&mut self, policy: Name, digest: u64) {
         self.stores.first_digests.insert(policy, digest);
     }
 
     /// Requests the metrics that the storage policies have taken from their first sets.
-    pub(in crate::controller) fn request_policy_poll(&mut self) {
+    pub(crate) fn request_policy_poll(&mut self) {
         self.refresh.request_selection_poll(MonoTime::ORIGIN);
     }
 
     /// Returns the policies for which the daemon reports sent rows, by the names that the daemon knows.
-    pub(in crate::controller) fn reporting_senders(&self) -> Vec<Name> {
+    pub(crate) fn reporting_senders(&self) -> Vec<Name> {
         if !self.observed.build.has_development_verbs() {
             return Vec::new();
         }
@@ -134,11 +130,7 @@ impl Reconciler {
     }
 
     /// Returns a finding for each policy that is withheld or on trial because of crashes.
-    pub(in crate::controller) fn suspected_policies(
-        &self,
-        site: &IndexedCluster,
-        suspected: &SuspectedPolicies,
-    ) -> Vec<Finding> {
+    pub(crate) fn suspected_policies(&self, site: &IndexedCluster, suspected: &SuspectedPolicies) -> Vec<Finding> {
         let finding = |(name, &Suspicion { withholding, has_new_container, is_on_trial }): (&Name, _)| {
             let configured = site.group_of(self.name())?.stores.get(&site.configured_policy(self.name(), name))?;
             let is_derived = configured.name != *name;

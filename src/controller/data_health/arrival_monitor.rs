@@ -18,8 +18,8 @@ mod unfetched_sets;
 mod unreported_sets;
 mod unstored_samples;
 
-pub(in crate::controller) use comparison::{ArrivedSets, surveyed_copies};
-pub(in crate::controller) use policy_facts::Inquiry;
+pub(crate) use comparison::{ArrivedSets, surveyed_copies};
+pub(crate) use policy_facts::Inquiry;
 use responses::Responses;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -75,7 +75,7 @@ const STORE_QUERY_INTERVAL_PER_SET: Duration = Duration::from_millis(100);
 /// Schedules surveys (listings of all metric sets on all aggregators), and keeps an alert for each cause of missing
 /// metric sets.
 #[derive(Debug, Default)]
-pub(in crate::controller) struct ArrivalMonitor {
+pub(crate) struct ArrivalMonitor {
     /// When [`Self::poll`] next checks whether a survey is due.
     next_check: MonoTime,
     /// The start of the last survey or, before the first survey, the time of the first poll.
@@ -120,7 +120,7 @@ struct Suspicion {
 
 /// What [`ArrivalMonitor::poll`] has started or finished.
 #[derive(Debug)]
-pub(in crate::controller) enum Survey {
+pub(crate) enum Survey {
     /// The caller must send these requests, and call [`ArrivalMonitor::on_response`] for each response.
     Started(Vec<SurveyRequest>),
     /// No further aggregator will respond, so the survey has been evaluated.
@@ -129,46 +129,46 @@ pub(in crate::controller) enum Survey {
 
 /// A request to an aggregator to list all its metric sets.
 #[derive(Debug)]
-pub(in crate::controller) struct SurveyRequest {
-    pub(in crate::controller) aggregator: Name,
-    pub(in crate::controller) session: u64,
-    pub(in crate::controller) include_stores: bool,
-    pub(in crate::controller) include_fetches: bool,
-    pub(in crate::controller) senders: Vec<Name>,
-    pub(in crate::controller) services: Vec<MessagingService>,
+pub(crate) struct SurveyRequest {
+    pub(crate) aggregator: Name,
+    pub(crate) session: u64,
+    pub(crate) include_stores: bool,
+    pub(crate) include_fetches: bool,
+    pub(crate) senders: Vec<Name>,
+    pub(crate) services: Vec<MessagingService>,
 }
 
 /// The result of a completed survey.
 #[derive(Debug)]
-pub(in crate::controller) struct Evaluation {
+pub(crate) struct Evaluation {
     /// Whether [`ArrivalMonitor::alerts`] may have changed.
-    pub(in crate::controller) alerts_changed: bool,
-    pub(in crate::controller) endings: Endings,
-    pub(in crate::controller) events: Vec<ClusterEvent>,
-    pub(in crate::controller) inquiries: Vec<(Name, Inquiry)>,
+    pub(crate) alerts_changed: bool,
+    pub(crate) endings: Endings,
+    pub(crate) events: Vec<ClusterEvent>,
+    pub(crate) inquiries: Vec<(Name, Inquiry)>,
     /// The storage policies that cannot be checked or would fail after a failover, by group.
-    pub(in crate::controller) findings: BTreeMap<Name, Vec<Finding>>,
+    pub(crate) findings: BTreeMap<Name, Vec<Finding>>,
     /// The metric sets that have reached each group.
-    pub(in crate::controller) arrived: BTreeMap<Name, ArrivedSets>,
+    pub(crate) arrived: BTreeMap<Name, ArrivedSets>,
     /// The connections on which the fetch of a metric set never completes.
-    pub(in crate::controller) stuck: BTreeSet<Connection>,
+    pub(crate) stuck: BTreeSet<Connection>,
     /// Whether the updaters of each aggregator have stalled, if the survey shows that.
-    pub(in crate::controller) stalled: Vec<(Name, bool)>,
+    pub(crate) stalled: Vec<(Name, bool)>,
     /// The groups in which the producer limit of an aggregator has changed.
-    pub(in crate::controller) groups_to_replan: BTreeSet<Name>,
+    pub(crate) groups_to_replan: BTreeSet<Name>,
     /// The columns to record for each aggregator that has begun or ceased to write to a table.
-    pub(in crate::controller) changed_columns: Vec<(Name, Columns)>,
-    pub(in crate::controller) unreported: Vec<(Name, Vec<UnreportedSet>)>,
+    pub(crate) changed_columns: Vec<(Name, Columns)>,
+    pub(crate) unreported: Vec<(Name, Vec<UnreportedSet>)>,
     /// The derived containers of each storing aggregator.
-    pub(in crate::controller) containers: Vec<(Name, Vec<DerivedContainer>)>,
+    pub(crate) containers: Vec<(Name, Vec<DerivedContainer>)>,
     /// The storage policies of each aggregator that refuse all current metrics.
-    pub(in crate::controller) refusing_policies: Vec<(Name, BTreeMap<Name, RefusedSets>)>,
+    pub(crate) refusing_policies: Vec<(Name, BTreeMap<Name, RefusedSets>)>,
 }
 
 impl ArrivalMonitor {
     /// Evaluates the current survey if no response is worth waiting for, or starts the next one if that is due.
     #[must_use]
-    pub(in crate::controller) fn poll(&mut self, state: &ClusterState, now: Now) -> Option<Survey> {
+    pub(crate) fn poll(&mut self, state: &ClusterState, now: Now) -> Option<Survey> {
         if self.responses.try_close(state, now.mono) {
             return Some(Survey::Finished(Box::new(self.evaluate(state, now))));
         }
@@ -217,56 +217,51 @@ impl ArrivalMonitor {
         Some(Survey::Started(requests.collect()))
     }
 
-    pub(in crate::controller) fn next_deadline(&self, state: &ClusterState) -> Option<MonoTime> {
+    pub(crate) fn next_deadline(&self, state: &ClusterState) -> Option<MonoTime> {
         state.daemons.manages_any().then_some(self.next_check)
     }
 
     /// Records that an aggregator has listed all its sets. Returns the evaluation if the aggregator was the last of the
     /// survey to respond.
     #[must_use]
-    pub(in crate::controller) fn on_response(
-        &mut self,
-        state: &ClusterState,
-        aggregator: &Name,
-        now: Now,
-    ) -> Option<Evaluation> {
+    pub(crate) fn on_response(&mut self, state: &ClusterState, aggregator: &Name, now: Now) -> Option<Evaluation> {
         self.responses.on_listed(aggregator);
         if self.responses.try_close(state, now.mono) { Some(self.evaluate(state, now)) } else { None }
     }
 
-    pub(in crate::controller) fn on_fetches_read(&mut self, aggregator: &Name, stats: FetchStats, now: MonoTime) {
+    pub(crate) fn on_fetches_read(&mut self, aggregator: &Name, stats: FetchStats, now: MonoTime) {
         self.missed_fetches.record(aggregator, stats, now);
     }
 
-    pub(in crate::controller) fn on_metrics_read(&mut self, list: MetricList, now: MonoTime) {
+    pub(crate) fn on_metrics_read(&mut self, list: MetricList, now: MonoTime) {
         self.policy_facts.on_metrics_read(list);
         self.request_survey(now);
     }
 
     /// Returns the names of the metrics that have been read, by digest.
-    pub(in crate::controller) fn metric_names(&self) -> &BTreeMap<u64, Vec<String>> {
+    pub(crate) fn metric_names(&self) -> &BTreeMap<u64, Vec<String>> {
         &self.policy_facts.metric_names
     }
 
     /// Brings the next survey forward to `time`, or to as soon after it as the number of sets allows.
-    pub(in crate::controller) fn request_survey(&mut self, time: MonoTime) {
+    pub(crate) fn request_survey(&mut self, time: MonoTime) {
         self.requested_at = earlier(self.requested_at, Some(time));
         self.next_check = self.next_check.min(time);
     }
 
     /// Returns the active alerts about missing metric sets.
-    pub(in crate::controller) fn alerts(&self) -> impl Iterator<Item = &MissingSets> {
+    pub(crate) fn alerts(&self) -> impl Iterator<Item = &MissingSets> {
         self.alerts.values().map(|alert| &alert.problem).chain(self.missed_fetches.alerts())
     }
 
     /// Records that this maestro instance has connected to a daemon that an earlier one had configured.
-    pub(in crate::controller) fn on_adopted(&mut self) {
+    pub(crate) fn on_adopted(&mut self) {
         self.has_adopted = true;
     }
 
     /// Keeps the alerts about `set` from counting the samples lost so far, because a takeover that is waiting for the
     /// set counts them.
-    pub(in crate::controller) fn skip_loss_count(&mut self, set: &str, now: MonoTime) {
+    pub(crate) fn skip_loss_count(&mut self, set: &str, now: MonoTime) {
         for alert in self.alerts.values_mut() {
             if alert.problem.sets.iter().any(|missing| *missing.set == *set) {
                 alert.loss_counted_until = now;
@@ -275,18 +270,18 @@ impl ArrivalMonitor {
     }
 
     /// Returns how many producers each aggregator has memory for, if that is fewer than its group has.
-    pub(in crate::controller) fn producer_limits(&self) -> &BTreeMap<Name, u32> {
+    pub(crate) fn producer_limits(&self) -> &BTreeMap<Name, u32> {
         &self.producer_limits
     }
 
-    pub(in crate::controller) fn retain(&mut self, state: &ClusterState) {
+    pub(crate) fn retain(&mut self, state: &ClusterState) {
         self.stores_queried_at.retain(|aggregator, _| state.planner_of(aggregator).is_some());
         self.producer_limits.retain(|aggregator, _| state.planner_of(aggregator).is_some());
     }
 
     /// Discards all state. Returns whether there were active alerts.
     #[must_use]
-    pub(in crate::controller) fn reset(&mut self) -> bool {
+    pub(crate) fn reset(&mut self) -> bool {
         let has_adopted = self.has_adopted || self.surveys_started > 0;
         std::mem::replace(self, ArrivalMonitor { has_adopted, ..ArrivalMonitor::default() }).alerts().next().is_some()
     }
@@ -322,7 +317,7 @@ impl ArrivalMonitor {
     /// Compares each level with its upstream level, starting at the samplers, and updates the alerts and producer
     /// limits.
     /// Returns the aggregators that lastingly skip fetches.
-    pub(in crate::controller) fn skipping_aggregators(&self) -> impl Iterator<Item = &Name> {
+    pub(crate) fn skipping_aggregators(&self) -> impl Iterator<Item = &Name> {
         self.missed_fetches.skipping()
     }
 

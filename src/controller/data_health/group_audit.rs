@@ -28,7 +28,7 @@ const MIN_SETS_OF_LARGE_REPORT: usize = 1_000;
 
 /// What the configuration alone shows about each group.
 #[derive(Debug, Default)]
-pub(in crate::controller) struct GroupAudit {
+pub(crate) struct GroupAudit {
     /// The samplers whose stored rows do not identify them, by storing group.
     unidentified: BTreeMap<Name, NameSet>,
     /// The samplers with plugins that no group is configured to collect.
@@ -36,7 +36,7 @@ pub(in crate::controller) struct GroupAudit {
 }
 
 impl GroupAudit {
-    pub(in crate::controller) fn on_configured(&mut self, state: &ClusterState) {
+    pub(crate) fn on_configured(&mut self, state: &ClusterState) {
         let site = &state.site;
         let unidentified = site.cluster.groups.iter().map(|(name, group)| {
             // A decomposition may add the producer name, and only the aggregator can read its file.
@@ -62,7 +62,7 @@ impl GroupAudit {
 
     /// Finds the samplers that the configuration leaves out of every group, unless a producer that maestro did not
     /// create still collects them.
-    pub(in crate::controller) fn unlisted_samplers(&self, state: &ClusterState) -> Option<Finding> {
+    pub(crate) fn unlisted_samplers(&self, state: &ClusterState) -> Option<Finding> {
         let copies: Vec<_> = state.planners.keys().flat_map(|group| surveyed_copies(state, group)).collect();
         let is_collected =
             |set: &str| copies.iter().any(|(_, copies)| copies.newest(set).is_some_and(|copy| copy.is_ready));
@@ -79,7 +79,7 @@ impl GroupAudit {
     }
 
     /// Returns the findings of a group; `None` while it is offered no metric set, so that the earlier ones stand.
-    pub(in crate::controller) fn audit(
+    pub(crate) fn audit(
         &self,
         state: &ClusterState,
         name: &Name,

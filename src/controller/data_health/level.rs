@@ -56,7 +56,7 @@ pub(crate) struct Level<'a> {
     /// The recorded columns of each aggregator's tables.
     pub columns: BTreeMap<&'a Name, &'a Columns>,
     /// The policies whose lists of metrics maestro follows, by aggregator and name.
-    pub(in crate::controller) followed: BTreeMap<(&'a Name, &'a Name), &'a Followed>,
+    pub(crate) followed: BTreeMap<(&'a Name, &'a Name), &'a Followed>,
 }
 
 impl Level<'_> {

@@ -42,7 +42,7 @@ pub(crate) use level::Level;
 pub(crate) use level::{Arrived, Missing};
 pub(crate) use loss_estimate::{GapEstimate, newest_arrived};
 pub(crate) use memory::{memory_warning, producer_limits};
-pub(in crate::controller) use spare_stores::mismatched_spares;
+pub(crate) use spare_stores::mismatched_spares;
 
 /// Returns the metric sets that a group does not collect or does not store, the sets that have reached it by name,
 /// and what arrives for each storage policy.

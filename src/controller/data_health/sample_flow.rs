@@ -47,7 +47,7 @@ struct WatchedSet<'a> {
 }
 
 /// Returns the new [`Flow`] of each producer that an aggregator's response covers.
-pub(in crate::controller) fn flows(
+pub(crate) fn flows(
     state: &ClusterState,
     aggregator: &Name,
     response: BTreeMap<Name, ProducerProgress>,
@@ -93,7 +93,7 @@ pub(in crate::controller) fn flows(
 /// whose flow is suspect.
 ///
 /// Upstream aggregators are always probed, so that recent data is at hand when one of them becomes unresponsive.
-pub(in crate::controller) fn producers_to_probe(state: &ClusterState, aggregator: &Name) -> Vec<Name> {
+pub(crate) fn producers_to_probe(state: &ClusterState, aggregator: &Name) -> Vec<Name> {
     let Some(group) = state.site.relations.group_of(aggregator) else { return Vec::new() };
     let Some(daemon) = state.daemons.up(aggregator) else { return Vec::new() };
     let producers = &daemon.producers;
@@ -118,11 +118,7 @@ pub(in crate::controller) fn producers_to_probe(state: &ClusterState, aggregator
 /// producer works, a set needs a new sample, which the watched sets may not get in time. So once they have been fetched
 /// without hanging, the first and the last set of each schema are added. They are not probed from the start, because
 /// they would look freshly updated and delay the verdict on a hung producer.
-pub(in crate::controller) fn evidence_sets(
-    state: &ClusterState,
-    connection: &Connection,
-    since: MonoTime,
-) -> Vec<String> {
+pub(crate) fn evidence_sets(state: &ClusterState, connection: &Connection, since: MonoTime) -> Vec<String> {
     let Connection { aggregator, producer } = connection;
     let Some(daemon) = state.daemons.get(aggregator) else { return Vec::new() };
     let mut sets = daemon.watched_sets(producer);

@@ -13,7 +13,7 @@ use crate::controller::facts::refusing_policies::RefusedSets;
 use crate::report::catalog::storage::SpareStoreMismatch;
 use crate::util::Name;
 
-pub(in crate::controller) fn mismatched_spares(level: &Level<'_>, intakes: &[Intake]) -> Vec<Finding> {
+pub(crate) fn mismatched_spares(level: &Level<'_>, intakes: &[Intake]) -> Vec<Finding> {
     let would_refuse = |spare: &&Intake| {
         let Some(demand @ Demand::FirstSet { .. }) = level.demands.get(&(&spare.aggregator, &spare.policy)) else {
             return false;
@@ -32,7 +32,7 @@ pub(in crate::controller) fn mismatched_spares(level: &Level<'_>, intakes: &[Int
 
 /// Returns the running policies of an aggregator that accept none of their metric sets in the group. A policy that
 /// accepts some does not count, because no other member can accept several kinds either.
-pub(in crate::controller) fn refusing_policies(
+pub(crate) fn refusing_policies(
     level: &Level<'_>,
     intakes: &[Intake],
     aggregator: &Name,

@@ -7,25 +7,25 @@ use crate::config::model::AggregatorGroup;
 use crate::util::{Name, WallTime};
 
 /// The schemas of some metric sets, by set name.
-pub(in crate::controller) type SchemasBySet = BTreeMap<String, String>;
+pub(crate) type SchemasBySet = BTreeMap<String, String>;
 
 /// A request for a boost ([`crate::controller::first_fetch`]) on one aggregator.
 #[derive(Debug)]
-pub(in crate::controller) struct BoostRequest {
-    pub(in crate::controller) aggregator: Name,
-    pub(in crate::controller) producers: BTreeSet<Name>,
+pub(crate) struct BoostRequest {
+    pub(crate) aggregator: Name,
+    pub(crate) producers: BTreeSet<Name>,
     /// The sets to fetch; empty for all sets of the producers.
-    pub(in crate::controller) sets: Arc<SchemasBySet>,
-    pub(in crate::controller) kind: BoostKind,
+    pub(crate) sets: Arc<SchemasBySet>,
+    pub(crate) kind: BoostKind,
     /// The time up to which the old copies of the sets have served all ticks; `None` if that is in doubt, or if there
     /// were no old copies ([`crate::controller::first_fetch::served_ticks`]).
-    pub(in crate::controller) served_until: Option<WallTime>,
+    pub(crate) served_until: Option<WallTime>,
 }
 
 impl BoostRequest {
     /// Divides the request into one for the whole producers and one for each share of a split sampler. A share is
     /// offered all sets of its sampler, and would keep any that it has looked up, so its request names its own sets.
-    pub(in crate::controller) fn within_shares(&self, group: &AggregatorGroup) -> Vec<BoostRequest> {
+    pub(crate) fn within_shares(&self, group: &AggregatorGroup) -> Vec<BoostRequest> {
         let part = |producers, sets| BoostRequest { aggregator: self.aggregator.clone(), producers, sets, ..*self };
         let mut whole = BTreeSet::new();
         let mut of_shares = Vec::new();
@@ -47,7 +47,7 @@ impl BoostRequest {
 
 /// The reason for a boost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::controller) enum BoostKind {
+pub(crate) enum BoostKind {
     /// The sets arrive by a new path.
     Move,
     /// A new owner looks the sets up, while the previous one still delivers them.
@@ -66,21 +66,21 @@ pub(in crate::controller) enum BoostKind {
 
 impl BoostKind {
     /// Returns whether the boost is complete once the sets that it can see have a sample.
-    pub(in crate::controller) fn knows_its_sets(self) -> bool {
+    pub(crate) fn knows_its_sets(self) -> bool {
         matches!(self, BoostKind::Move | BoostKind::Overlap { .. } | BoostKind::Return | BoostKind::Refetch)
     }
 }
 
 /// Metric sets that have reappeared on an aggregator.
 #[derive(Debug, Clone)]
-pub(in crate::controller) struct ReturnedSets {
-    pub(in crate::controller) sets: SchemasBySet,
+pub(crate) struct ReturnedSets {
+    pub(crate) sets: SchemasBySet,
     /// As in [`BoostRequest`].
-    pub(in crate::controller) served_until: Option<WallTime>,
+    pub(crate) served_until: Option<WallTime>,
 }
 
 impl ReturnedSets {
-    pub(in crate::controller) fn add_to(self, all: &mut Option<ReturnedSets>) {
+    pub(crate) fn add_to(self, all: &mut Option<ReturnedSets>) {
         match all {
             Some(all) => {
                 all.sets.extend(self.sets);

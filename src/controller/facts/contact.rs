@@ -7,7 +7,7 @@ use crate::report::DownReason;
 use crate::util::{MonoTime, Name};
 
 #[derive(Debug, Default)]
-pub(in crate::controller) enum Contact {
+pub(crate) enum Contact {
     /// The daemon has neither responded nor refused the connection yet.
     #[default]
     Unknown,
@@ -24,7 +24,7 @@ pub(in crate::controller) enum Contact {
 
 /// The summary of a [`Contact`] whose changes are failures and returns.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(in crate::controller) enum Health {
+pub(crate) enum Health {
     #[default]
     Unknown,
     Up,
@@ -33,11 +33,11 @@ pub(in crate::controller) enum Health {
 
 impl Contact {
     /// Returns the contact of a daemon that is down.
-    pub(in crate::controller) fn lost(reason: &DownReason, silence: Option<Box<Suspect>>) -> Contact {
+    pub(crate) fn lost(reason: &DownReason, silence: Option<Box<Suspect>>) -> Contact {
         if reason.may_be_alive() { Contact::Hung(silence) } else { Contact::Gone }
     }
 
-    pub(in crate::controller) fn health(&self) -> Health {
+    pub(crate) fn health(&self) -> Health {
         match self {
             Contact::Unknown | Contact::Unreadable => Health::Unknown,
             Contact::Responding | Contact::Silent(_) => Health::Up,
@@ -46,32 +46,32 @@ impl Contact {
     }
 
     /// Returns whether the daemon keeps its work. It need not respond.
-    pub(in crate::controller) fn is_up(&self) -> bool {
+    pub(crate) fn is_up(&self) -> bool {
         self.health() == Health::Up
     }
 
-    pub(in crate::controller) fn is_down(&self) -> bool {
+    pub(crate) fn is_down(&self) -> bool {
         self.health() == Health::Down
     }
 
-    pub(in crate::controller) fn is_unreadable(&self) -> bool {
+    pub(crate) fn is_unreadable(&self) -> bool {
         matches!(self, Contact::Unreadable)
     }
 
     /// Returns whether the daemon is down, and its peers may not know that.
-    pub(in crate::controller) fn is_hung(&self) -> bool {
+    pub(crate) fn is_hung(&self) -> bool {
         matches!(self, Contact::Hung(_))
     }
 
     /// Returns the current silence of an aggregator, which outlasts its failure.
-    pub(in crate::controller) fn silence(&self) -> Option<&Suspect> {
+    pub(crate) fn silence(&self) -> Option<&Suspect> {
         match self {
             Contact::Silent(suspect) | Contact::Hung(Some(suspect)) => Some(suspect),
             _ => None,
         }
     }
 
-    pub(in crate::controller) fn silence_mut(&mut self) -> Option<&mut Suspect> {
+    pub(crate) fn silence_mut(&mut self) -> Option<&mut Suspect> {
         match self {
             Contact::Silent(suspect) | Contact::Hung(Some(suspect)) => Some(suspect),
             _ => None,
@@ -79,7 +79,7 @@ impl Contact {
     }
 
     /// Ends the current silence, and returns it.
-    pub(in crate::controller) fn take_silence(&mut self) -> Option<Box<Suspect>> {
+    pub(crate) fn take_silence(&mut self) -> Option<Box<Suspect>> {
         let (contact, silence) = match std::mem::take(self) {
             Contact::Silent(suspect) => (Contact::Responding, Some(suspect)),
             Contact::Hung(silence) => (Contact::Hung(None), silence),
@@ -90,23 +90,23 @@ impl Contact {
     }
 
     /// Returns whether the daemon is silent, and may only be busy.
-    pub(in crate::controller) fn is_excused(&self, now: MonoTime) -> bool {
+    pub(crate) fn is_excused(&self, now: MonoTime) -> bool {
         self.silence().is_some_and(|suspect| now < suspect.excused_until)
     }
 
     /// Returns whether a request has timed out, although the daemon is up.
-    pub(in crate::controller) fn has_timed_out(&self) -> bool {
+    pub(crate) fn has_timed_out(&self) -> bool {
         self.silence().is_some_and(|suspect| matches!(suspect.phase, Phase::Excused { .. } | Phase::TimedOut { .. }))
     }
 
     /// Returns whether a response is worth waiting for: the daemon is up, and has not timed out beyond its excuse.
-    pub(in crate::controller) fn answers(&self) -> bool {
+    pub(crate) fn answers(&self) -> bool {
         self.is_up()
             && self.silence().is_none_or(|suspect| matches!(suspect.phase, Phase::Late | Phase::Excused { .. }))
     }
 
     /// Returns since when a daemon that is up has been silent, if neither an excuse nor a sample suggests that it works.
-    pub(in crate::controller) fn in_doubt_since(&self) -> Option<MonoTime> {
+    pub(crate) fn in_doubt_since(&self) -> Option<MonoTime> {
         match self.silence()? {
             Suspect { phase: Phase::TimedOut { .. }, proof: None, since, .. } => Some(*since),
             _ => None,
@@ -116,32 +116,32 @@ impl Contact {
 
 /// One silence of an aggregator.
 #[derive(Debug)]
-pub(in crate::controller) struct Suspect {
+pub(crate) struct Suspect {
     /// When the unanswered request was sent.
-    pub(in crate::controller) since: MonoTime,
+    pub(crate) since: MonoTime,
     /// Until when the silence is no sign of a failure ([`crate::controller::failover::patience`]).
-    pub(in crate::controller) excused_until: MonoTime,
-    pub(in crate::controller) limits: SilenceLimits,
-    pub(in crate::controller) phase: Phase,
-    pub(in crate::controller) partners: Partners,
-    pub(in crate::controller) proof: Option<ProofOfLife>,
-    pub(in crate::controller) last_probe_at: MonoTime,
+    pub(crate) excused_until: MonoTime,
+    pub(crate) limits: SilenceLimits,
+    pub(crate) phase: Phase,
+    pub(crate) partners: Partners,
+    pub(crate) proof: Option<ProofOfLife>,
+    pub(crate) last_probe_at: MonoTime,
     /// When the silence was first broken on a new connection. The full query that follows can take much longer.
-    pub(in crate::controller) answered_at: Option<MonoTime>,
+    pub(crate) answered_at: Option<MonoTime>,
     /// The host has not accepted a connection, which it does however busy the process is.
-    pub(in crate::controller) was_unreachable: bool,
+    pub(crate) was_unreachable: bool,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-pub(in crate::controller) struct SilenceLimits {
+pub(crate) struct SilenceLimits {
     /// The longest silence that a failover would not cure.
-    pub(in crate::controller) harmless: Duration,
+    pub(crate) harmless: Duration,
     /// The longest silence that counts as the work of the aggregator.
-    pub(in crate::controller) limit: Duration,
+    pub(crate) limit: Duration,
 }
 
 impl Suspect {
-    pub(in crate::controller) fn new(since: MonoTime, excused_until: MonoTime, limits: SilenceLimits) -> Suspect {
+    pub(crate) fn new(since: MonoTime, excused_until: MonoTime, limits: SilenceLimits) -> Suspect {
         Suspect {
             since,
             excused_until,
@@ -155,14 +155,14 @@ impl Suspect {
         }
     }
 
-    pub(in crate::controller) fn duration(&self, now: MonoTime) -> Duration {
+    pub(crate) fn duration(&self, now: MonoTime) -> Duration {
         self.answered_at.unwrap_or(now) - self.since
     }
 }
 
 /// Whether another member of a suspect's group could take over.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::controller) enum Partners {
+pub(crate) enum Partners {
     /// One responds, or the group has no other member. A sole aggregator cannot lose producers by a wrong verdict.
     Available,
     /// None responds, but one is only busy.
@@ -173,7 +173,7 @@ pub(in crate::controller) enum Partners {
 }
 
 #[derive(Debug)]
-pub(in crate::controller) enum Phase {
+pub(crate) enum Phase {
     /// A reply has been outstanding for [`crate::agent::LATE_REPLY_AGE`], but the agent has not timed out.
     Late,
     /// The agent has timed out, but the suspect may only be busy.
@@ -197,18 +197,18 @@ pub(in crate::controller) enum Phase {
 
 /// An agent's report that a request has timed out, or that it has no connection.
 #[derive(Debug, Clone)]
-pub(in crate::controller) struct AgentError {
-    pub(in crate::controller) reason: DownReason,
-    pub(in crate::controller) kind: FailureKind,
+pub(crate) struct AgentError {
+    pub(crate) reason: DownReason,
+    pub(crate) kind: FailureKind,
     /// Whether the agent keeps waiting on its connection.
-    pub(in crate::controller) is_connected: bool,
+    pub(crate) is_connected: bool,
 }
 
 /// The newest sample that the downstream aggregator has fetched from an unresponsive aggregator. With long intervals,
 /// it may be older than the unanswered request.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::controller) struct ProofOfLife {
-    pub(in crate::controller) fetched_after: MonoTime,
+pub(crate) struct ProofOfLife {
+    pub(crate) fetched_after: MonoTime,
     /// When the aggregator counts as failed, unless another sample arrives.
-    pub(in crate::controller) expires_at: MonoTime,
+    pub(crate) expires_at: MonoTime,
 }

@@ -182,7 +182,7 @@ impl ProducerProgress {
 #[derive(Debug, Default)]
 pub(crate) struct SetCopies {
     /// The copies by set name. Several producers may offer the same name.
-    pub(in crate::controller) sets: BTreeMap<Arc<str>, Vec<SetCopy>>,
+    pub(crate) sets: BTreeMap<Arc<str>, Vec<SetCopy>>,
     /// For each producer, one or two sets that receive new samples. They represent the producer in partial polls.
     watched: BTreeMap<Name, Vec<Arc<str>>>,
     /// `None` if the daemon does not report its memory for metric sets.
@@ -194,11 +194,11 @@ pub(crate) struct SetCopies {
     /// The queries of a survey whose latest responses were unreadable, each with the problem.
     pub(crate) unreadable: LiteMap<Verb, String>,
     /// The stored samples of each running storage policy, by policy name and set name.
-    pub(in crate::controller) store_progress: BTreeMap<Name, HashMap<Arc<str>, StoreProgress>>,
+    pub(crate) store_progress: BTreeMap<Name, HashMap<Arc<str>, StoreProgress>>,
     /// Whether the daemon reports the stored samples of each set, rather than one total per policy.
-    pub(in crate::controller) reports_progress_per_set: bool,
+    pub(crate) reports_progress_per_set: bool,
     /// Whether each storage policy that reports its sent rows is still sending, by policy name.
-    pub(in crate::controller) senders: BTreeMap<Name, SenderProgress>,
+    pub(crate) senders: BTreeMap<Name, SenderProgress>,
 }
 
 impl SetCopies {
@@ -318,10 +318,7 @@ impl SetCopies {
     }
 
     /// Returns the ready copies that a storage policy matches.
-    pub(in crate::controller) fn ready_matching(
-        &self,
-        filter: &PolicyFilter<'_>,
-    ) -> impl Iterator<Item = (&Arc<str>, &SetCopy)> {
+    pub(crate) fn ready_matching(&self, filter: &PolicyFilter<'_>) -> impl Iterator<Item = (&Arc<str>, &SetCopy)> {
         self.all().filter(move |(_, copy)| copy.is_ready && filter.matches(&copy.schema, &copy.producer))
     }
 

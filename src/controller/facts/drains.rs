@@ -11,7 +11,7 @@ const MIN_STORE_FAILURE_DRAIN: Duration = Duration::from_secs(600);
 
 /// Why an aggregator must have no producers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::controller) enum DrainCause {
+pub(crate) enum DrainCause {
     /// The aggregator has been removed from the configuration, and stays only until it has handed over its producers.
     Removal,
     /// The configuration has `drained: true`.
@@ -23,15 +23,15 @@ pub(in crate::controller) enum DrainCause {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::controller) struct Drain {
-    pub(in crate::controller) cause: DrainCause,
+pub(crate) struct Drain {
+    pub(crate) cause: DrainCause,
     /// `None` if the drain is older than this process.
-    pub(in crate::controller) since: Option<WallTime>,
+    pub(crate) since: Option<WallTime>,
 }
 
 /// Why an aggregator cannot store, the graver cause last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::controller) enum StoreFailure {
+pub(crate) enum StoreFailure {
     /// The store cannot keep up. Its rest has a backoff of its own.
     TooSlow,
     /// A policy refuses the current metrics. The end of that shows without any producer, and ends the drain.
@@ -48,7 +48,7 @@ struct StoreDrain {
 }
 
 #[derive(Debug, Clone, Default)]
-pub(in crate::controller) struct Drains {
+pub(crate) struct Drains {
     /// The aggregators that the configuration drains or no longer has.
     configured: BTreeMap<Name, Drain>,
     /// The drains and pauses set with `maestro_ctrl`, including those of daemons that the configuration does not have.
@@ -59,7 +59,7 @@ pub(in crate::controller) struct Drains {
 
 impl Drains {
     /// Returns the drain of an aggregator. If there are several causes, the first one in [`DrainCause`] wins.
-    pub(in crate::controller) fn of(&self, aggregator: &Name) -> Option<Drain> {
+    pub(crate) fn of(&self, aggregator: &Name) -> Option<Drain> {
         if let Some(drain) = self.configured.get(aggregator) {
             return Some(*drain);
         }
@@ -70,40 +70,40 @@ impl Drains {
         Some(Drain { cause: DrainCause::StoreFailure, since: Some(since) })
     }
 
-    pub(in crate::controller) fn is_drained(&self, aggregator: &Name) -> bool {
+    pub(crate) fn is_drained(&self, aggregator: &Name) -> bool {
         self.of(aggregator).is_some()
     }
 
     /// Returns whether an aggregator is drained for a store failure, even if its drain has another cause too.
-    pub(in crate::controller) fn cannot_store(&self, aggregator: &Name) -> bool {
+    pub(crate) fn cannot_store(&self, aggregator: &Name) -> bool {
         self.store_failures.contains_key(aggregator)
     }
 
-    pub(in crate::controller) fn is_too_slow(&self, aggregator: &Name) -> bool {
+    pub(crate) fn is_too_slow(&self, aggregator: &Name) -> bool {
         self.store_failures.get(aggregator).is_some_and(|drain| drain.failure == StoreFailure::TooSlow)
     }
 
     /// Returns the drain that `maestro_ctrl drain` has set on a daemon, even if the configuration drains it too.
-    pub(in crate::controller) fn commanded_drain(&self, daemon: &Name) -> Option<&Exemption> {
+    pub(crate) fn commanded_drain(&self, daemon: &Name) -> Option<&Exemption> {
         self.commanded.drained.get(daemon)
     }
 
-    pub(in crate::controller) fn commanded(&self) -> &Exemptions {
+    pub(crate) fn commanded(&self) -> &Exemptions {
         &self.commanded
     }
 
     /// Returns whether no command may be sent to a daemon, because an operator is working on it.
-    pub(in crate::controller) fn is_paused(&self, daemon: &Name) -> bool {
+    pub(crate) fn is_paused(&self, daemon: &Name) -> bool {
         self.commanded.pause_of(daemon).is_some()
     }
 
     /// Returns the aggregators that have been removed from the configuration and are still handing over.
-    pub(in crate::controller) fn removed(&self) -> impl Iterator<Item = &Name> {
+    pub(crate) fn removed(&self) -> impl Iterator<Item = &Name> {
         self.configured.iter().filter(|(_, drain)| drain.cause == DrainCause::Removal).map(|(name, _)| name)
     }
 
     /// Replaces the drains that follow from the configuration. `previous` is the cluster that `cluster` replaces.
-    pub(in crate::controller) fn set_configured(
+    pub(crate) fn set_configured(
         &mut self,
         previous: &Cluster,
         cluster: &Cluster,
@@ -122,13 +122,13 @@ impl Drains {
         }
     }
 
-    pub(in crate::controller) fn set_commanded(&mut self, exemptions: Exemptions) {
+    pub(crate) fn set_commanded(&mut self, exemptions: Exemptions) {
         self.commanded = exemptions;
     }
 
     /// Replaces the aggregators that cannot store. Returns the aggregators whose drain has changed.
     #[must_use]
-    pub(in crate::controller) fn set_store_failures(
+    pub(crate) fn set_store_failures(
         &mut self,
         failing: BTreeMap<Name, StoreFailure>,
         now: WallTime,
@@ -148,7 +148,7 @@ impl Drains {
     }
 
     /// Returns the daemons whose drain differs from `previous` because of a command or a store failure.
-    pub(in crate::controller) fn changed_since(&self, previous: &Drains) -> BTreeSet<Name> {
+    pub(crate) fn changed_since(&self, previous: &Drains) -> BTreeSet<Name> {
         [previous, self]
             .into_iter()
             .flat_map(|drains| drains.commanded.drained.keys().chain(drains.store_failures.keys()))

@@ -14,14 +14,14 @@ use crate::util::NameSet;
 /// After this time, all similar daemons have been checked, so one condition covers them all.
 const REPORT_DELAY: Duration = Duration::from_secs(10);
 
-pub(in crate::controller) struct Finding {
-    pub(in crate::controller) id: ConditionId,
+pub(crate) struct Finding {
+    pub(crate) id: ConditionId,
     /// The affected updaters or producers, for a problem that can affect many.
-    pub(in crate::controller) objects: NameSet,
+    pub(crate) objects: NameSet,
     /// The number of metric sets that are not stored because of the problem.
-    pub(in crate::controller) unstored_sets: usize,
+    pub(crate) unstored_sets: usize,
     /// How long the finding must last before it is reported.
-    pub(in crate::controller) delay: Duration,
+    pub(crate) delay: Duration,
     describe: Box<dyn Fn(FindingTotals) -> Condition + Send + Sync>,
 }
 
@@ -29,13 +29,13 @@ pub(in crate::controller) struct Finding {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindingTotals {
     /// The daemons or groups that have the problem.
-    pub(in crate::controller) places: NameSet,
-    pub(in crate::controller) objects: NameSet,
-    pub(in crate::controller) unstored_sets: usize,
+    pub(crate) places: NameSet,
+    pub(crate) objects: NameSet,
+    pub(crate) unstored_sets: usize,
 }
 
 impl FindingTotals {
-    pub(in crate::controller) fn add(&mut self, other: &FindingTotals) {
+    pub(crate) fn add(&mut self, other: &FindingTotals) {
         self.places.extend(other.places.iter().cloned());
         self.objects.extend(other.objects.iter().cloned());
         self.unstored_sets += other.unstored_sets;
@@ -44,9 +44,7 @@ impl FindingTotals {
 
 impl Finding {
     /// Creates a finding from a function that returns the catalog entry for any [`FindingTotals`].
-    pub(in crate::controller) fn new<C: Into<Condition>>(
-        entry: impl Fn(FindingTotals) -> C + Send + Sync + 'static,
-    ) -> Finding {
+    pub(crate) fn new<C: Into<Condition>>(entry: impl Fn(FindingTotals) -> C + Send + Sync + 'static) -> Finding {
         let describe = Box::new(move |extent| entry(extent).into());
         Finding {
             id: describe(FindingTotals::default()).id(),
@@ -58,7 +56,7 @@ impl Finding {
     }
 
     /// Creates the finding that a storage policy or an updater of a group cannot be checked for some samplers.
-    pub(in crate::controller) fn unverified(subject: String, reason: BlindSpot, samplers: NameSet) -> Finding {
+    pub(crate) fn unverified(subject: String, reason: BlindSpot, samplers: NameSet) -> Finding {
         Finding::new(move |all| NotVerified {
             groups: all.places,
             subject: subject.clone(),
@@ -68,20 +66,20 @@ impl Finding {
         .with_objects(samplers)
     }
 
-    pub(in crate::controller) fn with_objects(self, objects: NameSet) -> Finding {
+    pub(crate) fn with_objects(self, objects: NameSet) -> Finding {
         Finding { objects, ..self }
     }
 
-    pub(in crate::controller) fn with_unstored_sets(self, unstored_sets: usize) -> Finding {
+    pub(crate) fn with_unstored_sets(self, unstored_sets: usize) -> Finding {
         Finding { unstored_sets, ..self }
     }
 
-    pub(in crate::controller) fn without_delay(self) -> Finding {
+    pub(crate) fn without_delay(self) -> Finding {
         Finding { delay: Duration::ZERO, ..self }
     }
 
     /// Returns the condition for all findings with this ID. Its other details come from this finding.
-    pub(in crate::controller) fn condition(&self, extent: FindingTotals) -> Condition {
+    pub(crate) fn condition(&self, extent: FindingTotals) -> Condition {
         (self.describe)(extent)
     }
 }

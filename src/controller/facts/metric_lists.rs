@@ -20,29 +20,29 @@ pub(crate) struct Shape {
 }
 
 impl Shape {
-    pub(in crate::controller) fn of_report(set: &SetReport) -> Option<Shape> {
+    pub(crate) fn of_report(set: &SetReport) -> Option<Shape> {
         Some(Shape { digest: set.metrics?, count: set.metric_count, row_bytes: set.row_bytes })
     }
 
     /// Returns whether a policy that reports these metrics may have taken them from such a set. `names` are by digest.
-    pub(in crate::controller) fn may_have(self, metrics: &[String], names: &BTreeMap<u64, Vec<String>>) -> bool {
+    pub(crate) fn may_have(self, metrics: &[String], names: &BTreeMap<u64, Vec<String>>) -> bool {
         self.count.is_none_or(|count| count as usize == metrics.len())
             && names.get(&self.digest).is_none_or(|names| names == metrics)
     }
 
     /// Returns whether such a set crashes SOS if its schema is the first of a container.
-    pub(in crate::controller) fn crashes_new_container(self) -> bool {
+    pub(crate) fn crashes_new_container(self) -> bool {
         self.count.is_some_and(|count| (192..=205).contains(&count))
     }
 
-    pub(in crate::controller) fn of_entry(set: &SetInfo) -> Option<Shape> {
+    pub(crate) fn of_entry(set: &SetInfo) -> Option<Shape> {
         let row_bytes = (set.heap_size_bytes == 0).then_some(set.data_size_bytes);
         Some(Shape { digest: set.metrics?, count: set.metric_count, row_bytes })
     }
 }
 
 #[derive(Debug, Default)]
-pub(in crate::controller) struct MetricLists {
+pub(crate) struct MetricLists {
     schemas: BTreeMap<String, SchemaLists>,
     has_changed: bool,
 }
@@ -63,22 +63,22 @@ struct Kind {
 
 impl MetricLists {
     /// Returns the shapes of a schema on the samplers that are up. A shape may occur more than once.
-    pub(in crate::controller) fn shapes(&self, schema: &str) -> impl Iterator<Item = Shape> {
+    pub(crate) fn shapes(&self, schema: &str) -> impl Iterator<Item = Shape> {
         self.kinds(schema).map(|kind| kind.shape)
     }
 
     /// Returns whether a schema has had sets, and none of the current ones has this shape.
-    pub(in crate::controller) fn is_news(&self, schema: &str, shape: Shape) -> bool {
+    pub(crate) fn is_news(&self, schema: &str, shape: Shape) -> bool {
         self.schemas.contains_key(schema) && self.shapes(schema).all(|known| known != shape)
     }
 
     /// Returns the plugin instances that create the sets of a schema, each with the digest of its list.
-    pub(in crate::controller) fn plugins(&self, schema: &str) -> impl Iterator<Item = (&Name, u64)> {
+    pub(crate) fn plugins(&self, schema: &str) -> impl Iterator<Item = (&Name, u64)> {
         self.kinds(schema).filter_map(|kind| Some((kind.plugin.as_ref()?, kind.shape.digest)))
     }
 
     /// Counts the sets of a schema that have a list.
-    pub(in crate::controller) fn count(&self, schema: &str, digest: u64) -> usize {
+    pub(crate) fn count(&self, schema: &str, digest: u64) -> usize {
         let counts = self.schemas.get(schema).into_iter().flat_map(|lists| &lists.counts);
         counts.filter(|(kind, _)| kind.shape.digest == digest).map(|(_, count)| count).sum()
     }
@@ -88,7 +88,7 @@ impl MetricLists {
     }
 
     /// Returns the shape of a set. `all` has the reports that are indexed.
-    pub(in crate::controller) fn shape_of<'r>(
+    pub(crate) fn shape_of<'r>(
         &self,
         schema: &str,
         set: &str,
@@ -103,12 +103,12 @@ impl MetricLists {
     }
 
     /// Returns whether a report has changed in a way that can matter to a store, since the last call.
-    pub(in crate::controller) fn take_changed(&mut self) -> bool {
+    pub(crate) fn take_changed(&mut self) -> bool {
         std::mem::take(&mut self.has_changed)
     }
 
     /// Takes in a change of one sampler's report.
-    pub(in crate::controller) fn replace(&mut self, before: Option<&SamplerReport>, after: Option<&SamplerReport>) {
+    pub(crate) fn replace(&mut self, before: Option<&SamplerReport>, after: Option<&SamplerReport>) {
         let (before, after) = (entries(before), entries(after));
         for (schema, set, kind) in before.difference(&after) {
             let Some(lists) = self.schemas.get_mut(*schema) else { continue };

@@ -6,11 +6,11 @@ use std::time::Duration;
 use crate::util::{MonoTime, Name};
 
 /// How long an aggregator must have been without a storage policy before its producers are taken away.
-pub(in crate::controller) const REFUSAL_GRACE: Duration = Duration::from_secs(60);
+pub(crate) const REFUSAL_GRACE: Duration = Duration::from_secs(60);
 
 /// The survey result for a storage policy that accepts no metric set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::controller) enum RefusedSets {
+pub(crate) enum RefusedSets {
     /// The aggregator holds some of the sets, so rows are being lost.
     Own,
     /// Only other members hold such sets. The aggregator's own nodes may be off.
@@ -20,7 +20,7 @@ pub(in crate::controller) enum RefusedSets {
 }
 
 #[derive(Debug, Default)]
-pub(in crate::controller) struct RefusingPolicies(BTreeMap<Name, Refusal>);
+pub(crate) struct RefusingPolicies(BTreeMap<Name, Refusal>);
 
 #[derive(Debug, Clone, Copy)]
 struct Refusal {
@@ -37,7 +37,7 @@ impl Refusal {
 
 impl RefusingPolicies {
     /// Records a survey. Returns whether a refusal has begun or ended.
-    pub(in crate::controller) fn update(&mut self, found: &BTreeMap<Name, RefusedSets>, now: MonoTime) -> bool {
+    pub(crate) fn update(&mut self, found: &BTreeMap<Name, RefusedSets>, now: MonoTime) -> bool {
         let previous = std::mem::take(&mut self.0);
         for (policy, sets) in found {
             let known = previous.get(policy);
@@ -51,16 +51,16 @@ impl RefusingPolicies {
         !self.names().eq(previous.keys())
     }
 
-    pub(in crate::controller) fn names(&self) -> impl Iterator<Item = &Name> {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &Name> {
         self.0.keys()
     }
 
     /// Returns the policies whose refusal has lasted for [`REFUSAL_GRACE`], and has hit the aggregator's own sets.
-    pub(in crate::controller) fn proven(&self, now: MonoTime) -> impl Iterator<Item = &Name> {
+    pub(crate) fn proven(&self, now: MonoTime) -> impl Iterator<Item = &Name> {
         self.names().filter(move |policy| self.0[*policy].is_proven(now))
     }
 
-    pub(in crate::controller) fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.0.clear();
     }
 }

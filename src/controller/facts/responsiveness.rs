@@ -15,22 +15,22 @@ const MIN_REMEMBERED_LIMITS: u32 = 3;
 const PROBATION: Duration = Duration::from_secs(45);
 
 #[derive(Debug, Default)]
-pub(in crate::controller) struct Responsiveness {
+pub(crate) struct Responsiveness {
     /// When the daemon last completed a query or an order.
-    pub(in crate::controller) heard_at: MonoTime,
+    pub(crate) heard_at: MonoTime,
     /// When the process last ended a silence, however long that was.
-    pub(in crate::controller) recovered_at: Option<MonoTime>,
+    pub(crate) recovered_at: Option<MonoTime>,
     /// How long the latest silence lasted, unless the host was out of reach.
-    pub(in crate::controller) last_silence: Duration,
+    pub(crate) last_silence: Duration,
     /// How long the process responded between its last two silences.
-    pub(in crate::controller) between_silences: Option<Duration>,
+    pub(crate) between_silences: Option<Duration>,
     /// When the host last accepted a connection on which the process did not respond at all. It was then not merely
     /// out of reach, or behind with its requests.
-    pub(in crate::controller) stood_still_at: Option<MonoTime>,
+    pub(crate) stood_still_at: Option<MonoTime>,
     /// When maestro last connected, sent a change, or saw a boost running.
-    pub(in crate::controller) given_work_at: MonoTime,
+    pub(crate) given_work_at: MonoTime,
     /// How often the process has ended a silence, or has kept a deletion waiting beyond its moment.
-    pub(in crate::controller) delays: u64,
+    pub(crate) delays: u64,
     /// When its samples last showed that a tick had come too late for the next level.
     late_tick_at: Option<MonoTime>,
     /// Each entry is newer and shorter than the one before it.
@@ -46,7 +46,7 @@ struct PastSilence {
 impl Responsiveness {
     /// Records the end of a silence. An outage is not remembered: a silence beyond its limit, or one
     /// of the whole host.
-    pub(in crate::controller) fn on_response(&mut self, silence: &Suspect, now: MonoTime) {
+    pub(crate) fn on_response(&mut self, silence: &Suspect, now: MonoTime) {
         let SilenceLimits { harmless, limit } = silence.limits;
         self.between_silences = self.recovered_at.map(|time| silence.since - time);
         let has_recurred = self.recovered_at.replace(now).is_some_and(|time| now < time + MEMORY);
@@ -63,17 +63,12 @@ impl Responsiveness {
 
     /// Records a tick that has come too late for the next level. Returns whether it is the first in [`MEMORY`]. Repeated
     /// ones need wider offsets: boosts would add to the load, and hide the fault from `SAMPLES_MISSED`.
-    pub(in crate::controller) fn on_late_tick(&mut self, now: MonoTime) -> bool {
+    pub(crate) fn on_late_tick(&mut self, now: MonoTime) -> bool {
         self.late_tick_at.replace(now).is_none_or(|previous| now >= previous + MEMORY)
     }
 
     /// Returns whether the latest silence has outlasted `interval`, and another lies within that time before or after it.
-    pub(in crate::controller) fn keeps_overrunning(
-        &self,
-        interval: Duration,
-        current: Option<&Suspect>,
-        now: MonoTime,
-    ) -> bool {
+    pub(crate) fn keeps_overrunning(&self, interval: Duration, current: Option<&Suspect>, now: MonoTime) -> bool {
         let Some(recovered_at) = self.recovered_at.filter(|_| self.last_silence > interval) else { return false };
         match current {
             Some(silence) => silence.since < recovered_at + interval,
@@ -82,19 +77,19 @@ impl Responsiveness {
     }
 
     /// Returns whether a silence is only the delay that every response has had lately, and so says nothing about a tick.
-    pub(in crate::controller) fn is_usual(&self, silence: &Suspect, probe_interval: Duration, now: MonoTime) -> bool {
+    pub(crate) fn is_usual(&self, silence: &Suspect, probe_interval: Duration, now: MonoTime) -> bool {
         let pauses = [self.between_silences, self.recovered_at.map(|time| silence.since - time)];
         pauses.iter().all(|pause| pause.is_some_and(|pause| pause < probe_interval))
             && silence.duration(now) < self.last_silence + TICK_MARGIN
     }
 
     /// Returns whether the process has not been silent recently.
-    pub(in crate::controller) fn is_prompt(&self, now: MonoTime) -> bool {
+    pub(crate) fn is_prompt(&self, now: MonoTime) -> bool {
         self.longest_recent_silence(now).is_zero()
     }
 
     /// Returns the longest silence from which the process has recently recovered; zero for a prompt daemon.
-    pub(in crate::controller) fn longest_recent_silence(&self, now: MonoTime) -> Duration {
+    pub(crate) fn longest_recent_silence(&self, now: MonoTime) -> Duration {
         self.silences.iter().find(|past| now < past.expires_at).map_or(Duration::ZERO, |past| past.duration)
     }
 }

@@ -19,16 +19,16 @@ use crate::util::Name;
 pub(crate) struct Profile {
     /// Why the daemon is down. The other fields then describe it before the failure.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(in crate::controller) down: Option<DownReason>,
+    pub(crate) down: Option<DownReason>,
     /// By set name, without the daemon's [`SamplerReport::stem`].
     pub(crate) sets: BTreeMap<String, SetReport>,
     /// The sets that come and go with jobs, by schema. An entry outlasts its jobs.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(in crate::controller) job_sets: BTreeMap<String, SetReport>,
+    pub(crate) job_sets: BTreeMap<String, SetReport>,
 }
 
 impl Profile {
-    pub(in crate::controller) fn all_sets(&self) -> impl Iterator<Item = &SetReport> {
+    pub(crate) fn all_sets(&self) -> impl Iterator<Item = &SetReport> {
         self.sets.values().chain(self.job_sets.values())
     }
 }
@@ -38,40 +38,40 @@ impl Profile {
 #[serde(default)]
 pub(crate) struct SetReport {
     /// Empty if the daemon's directory does not list the set yet.
-    pub(in crate::controller) schema: String,
+    pub(crate) schema: String,
     /// A fingerprint of the set's list of metrics; `None` if the daemon does not report one.
-    pub(in crate::controller) metrics: Option<u64>,
+    pub(crate) metrics: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(in crate::controller) metric_count: Option<u32>,
+    pub(crate) metric_count: Option<u32>,
     /// The size of one sample. Unlike the fingerprint, it shows the lengths of arrays. `None` if lists make it vary.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(in crate::controller) row_bytes: Option<u64>,
+    pub(crate) row_bytes: Option<u64>,
     /// The memory that a copy of the set needs.
-    pub(in crate::controller) size_bytes: u64,
-    pub(in crate::controller) access: Option<SetAccess>,
-    pub(in crate::controller) has_lists: bool,
-    pub(in crate::controller) plugin: Option<Name>,
+    pub(crate) size_bytes: u64,
+    pub(crate) access: Option<SetAccess>,
+    pub(crate) has_lists: bool,
+    pub(crate) plugin: Option<Name>,
     /// `None` if the set may stand still.
-    pub(in crate::controller) interval: Option<Duration>,
+    pub(crate) interval: Option<Duration>,
     /// The plugin is still sampling when the set is fetched, so ldmsd discards the fetch.
-    pub(in crate::controller) is_too_slow: bool,
+    pub(crate) is_too_slow: bool,
     /// The plugin should be sampling and is not.
-    pub(in crate::controller) is_overdue: bool,
+    pub(crate) is_overdue: bool,
     /// The plugin has not been given the options that the configuration has now.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(in crate::controller) has_earlier_options: bool,
+    pub(crate) has_earlier_options: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::controller) struct SamplerReport {
+pub(crate) struct SamplerReport {
     /// The start that all set names share. It is usually the name of the daemon or of its host.
-    pub(in crate::controller) stem: Name,
-    pub(in crate::controller) profile: Arc<Profile>,
+    pub(crate) stem: Name,
+    pub(crate) profile: Arc<Profile>,
 }
 
 impl SamplerReport {
     /// Creates the report of a daemon that is up. `sets` has the full names.
-    pub(in crate::controller) fn new(daemon: &Name, sets: BTreeMap<&str, SetReport>) -> SamplerReport {
+    pub(crate) fn new(daemon: &Name, sets: BTreeMap<&str, SetReport>) -> SamplerReport {
         let first = sets.keys().next().map_or(daemon.as_str(), |set| set.split_once('/').map_or("", |(stem, _)| stem));
         let stem = if sets.keys().all(|set| set.starts_with(first)) { first } else { "" };
         let stem = if stem == daemon.as_str() { daemon.clone() } else { Name::from(stem) };
@@ -80,7 +80,7 @@ impl SamplerReport {
     }
 
     /// Adds the sets of the current jobs, and keeps the entries for earlier jobs of the same process.
-    pub(in crate::controller) fn with_job_sets(
+    pub(crate) fn with_job_sets(
         mut self,
         mut job_sets: BTreeMap<String, SetReport>,
         previous: Option<&SamplerReport>,
@@ -96,11 +96,7 @@ impl SamplerReport {
     }
 
     /// Creates the report of a daemon that is down, from its previous report if there is one.
-    pub(in crate::controller) fn down(
-        daemon: &Name,
-        reason: DownReason,
-        previous: Option<&SamplerReport>,
-    ) -> SamplerReport {
+    pub(crate) fn down(daemon: &Name, reason: DownReason, previous: Option<&SamplerReport>) -> SamplerReport {
         let profile = previous.map(|previous| Profile::clone(&previous.profile)).unwrap_or_default();
         SamplerReport {
             stem: previous.map_or(daemon, |previous| &previous.stem).clone(),
@@ -108,21 +104,21 @@ impl SamplerReport {
         }
     }
 
-    pub(in crate::controller) fn is_up(&self) -> bool {
+    pub(crate) fn is_up(&self) -> bool {
         self.profile.down.is_none()
     }
 
-    pub(in crate::controller) fn set(&self, name: &str) -> Option<&SetReport> {
+    pub(crate) fn set(&self, name: &str) -> Option<&SetReport> {
         self.profile.sets.get(name.strip_prefix(self.stem.as_str())?)
     }
 
     /// Like [`Self::set`], but also finds the set of a job.
-    pub(in crate::controller) fn describe(&self, name: &str, schema: &str) -> Option<&SetReport> {
+    pub(crate) fn describe(&self, name: &str, schema: &str) -> Option<&SetReport> {
         self.set(name).or_else(|| self.profile.job_sets.get(schema))
     }
 
     /// Returns all sets, with their full names.
-    pub(in crate::controller) fn sets(&self) -> impl Iterator<Item = (String, &SetReport)> {
+    pub(crate) fn sets(&self) -> impl Iterator<Item = (String, &SetReport)> {
         self.profile.sets.iter().map(|(rest, set)| (format!("{}{rest}", self.stem), set))
     }
 }

@@ -10,17 +10,17 @@ use crate::ldmsd::status::SenderStats;
 const STALLED_REPORT_THRESHOLD: u32 = 2;
 
 #[derive(Debug)]
-pub(in crate::controller) struct SenderProgress {
+pub(crate) struct SenderProgress {
     last_report: SenderStats,
     stalled_reports: u32,
 }
 
 impl SenderProgress {
-    pub(in crate::controller) fn new(report: SenderStats) -> SenderProgress {
+    pub(crate) fn new(report: SenderStats) -> SenderProgress {
         SenderProgress { last_report: report, stalled_reports: 0 }
     }
 
-    pub(in crate::controller) fn record(&mut self, report: SenderStats) {
+    pub(crate) fn record(&mut self, report: SenderStats) {
         if report.time_s == self.last_report.time_s {
             return;
         }
@@ -29,7 +29,7 @@ impl SenderProgress {
         self.last_report = report;
     }
 
-    pub(in crate::controller) fn is_stalled(&self) -> bool {
+    pub(crate) fn is_stalled(&self) -> bool {
         self.stalled_reports >= STALLED_REPORT_THRESHOLD
     }
 }

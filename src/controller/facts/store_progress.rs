@@ -8,9 +8,9 @@ const STALLED_POLL_THRESHOLD: u32 = 2;
 
 /// How many samples of one metric set a storage policy has stored, and for how many polls it has stored none.
 #[derive(Debug)]
-pub(in crate::controller) struct StoreProgress {
+pub(crate) struct StoreProgress {
     /// `None` if the policy takes no samples of the set.
-    pub(in crate::controller) stored: Option<StoredSet>,
+    pub(crate) stored: Option<StoredSet>,
     /// The timestamp of the newest sample that had arrived by the last poll.
     sampled_at: Option<WallTime>,
     /// The number of polls that have shown a newer sample since the stored count last changed.
@@ -19,7 +19,7 @@ pub(in crate::controller) struct StoreProgress {
 
 impl StoreProgress {
     /// Combines the result of a poll with the state at the previous poll.
-    pub(in crate::controller) fn after_poll(
+    pub(crate) fn after_poll(
         previous: Option<&StoreProgress>,
         stored: Option<StoredSet>,
         sampled_at: Option<WallTime>,
@@ -35,21 +35,21 @@ impl StoreProgress {
     }
 
     /// Returns whether new samples keep arriving without being stored.
-    pub(in crate::controller) fn is_stalled(&self) -> bool {
+    pub(crate) fn is_stalled(&self) -> bool {
         self.stalled_polls >= STALLED_POLL_THRESHOLD
     }
 
     /// Returns whether at least one new sample has arrived without being stored.
-    pub(in crate::controller) fn is_suspect(&self) -> bool {
+    pub(crate) fn is_suspect(&self) -> bool {
         self.stalled_polls > 0
     }
 
     /// Returns how many samples are known to have arrived since the last stored one.
-    pub(in crate::controller) fn unstored_samples(&self) -> u32 {
+    pub(crate) fn unstored_samples(&self) -> u32 {
         self.stalled_polls
     }
 
-    pub(in crate::controller) fn stored_samples(&self) -> u64 {
+    pub(crate) fn stored_samples(&self) -> u64 {
         self.stored.map_or(0, |stored| stored.samples)
     }
 }

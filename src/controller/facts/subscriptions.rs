@@ -16,10 +16,7 @@ use crate::util::regex::Pattern;
 const MAX_TAGS_PER_SUBSCRIPTION: usize = 20;
 
 /// Returns the services that a survey asks for their counters.
-pub(in crate::controller) fn services_to_query(
-    subscriptions: &[Subscription],
-    observed: &Observation,
-) -> Vec<MessagingService> {
+pub(crate) fn services_to_query(subscriptions: &[Subscription], observed: &Observation) -> Vec<MessagingService> {
     let is_used = |service: &MessagingService| subscriptions.iter().any(|subscription| service.carries(subscription));
     let is_safe =
         |service: &MessagingService| *service == MessagingService::Streams || observed.build.has_message_statistics();
@@ -27,7 +24,7 @@ pub(in crate::controller) fn services_to_query(
 }
 
 /// Returns the subscriptions for which a survey has counters.
-pub(in crate::controller) fn surveyed(subscriptions: &[Subscription], received: &MessageCounts) -> Vec<Subscribed> {
+pub(crate) fn surveyed(subscriptions: &[Subscription], received: &MessageCounts) -> Vec<Subscribed> {
     let count = |(kind, name): (SubscriptionKind, &str)| {
         let service =
             if kind == SubscriptionKind::Stream { MessagingService::Streams } else { MessagingService::Messages };
@@ -42,7 +39,7 @@ pub(in crate::controller) fn surveyed(subscriptions: &[Subscription], received: 
 }
 
 /// Returns all subscriptions of an aggregator for the status. `view` is `None` if it does not respond.
-pub(in crate::controller) fn status(subscriptions: &[Subscription], view: Option<&DaemonView>) -> Vec<Subscribed> {
+pub(crate) fn status(subscriptions: &[Subscription], view: Option<&DaemonView>) -> Vec<Subscribed> {
     let describe = |(kind, name): (SubscriptionKind, &str)| {
         let mut surveyed = view.into_iter().flat_map(|view| &view.subscriptions);
         let found = surveyed.find(|each| each.kind == kind && each.name == name).cloned();

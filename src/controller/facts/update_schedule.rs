@@ -8,9 +8,9 @@ mod slow_sets;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-pub(in crate::controller) use self::exact::ExactTiming;
+pub(crate) use self::exact::ExactTiming;
 pub(crate) use self::intervals::Due;
-pub(in crate::controller) use self::intervals::Intervals;
+pub(crate) use self::intervals::Intervals;
 use super::workload::{move_work, tick_work};
 use crate::config::model::{Fetch, Relations, Schedules, SetIdentity, Ticks, Updater, UpdaterMode};
 use crate::desired::IndexedCluster;
@@ -20,13 +20,12 @@ use crate::util::{Interval, Name, WallTime};
 
 /// The minimum distance between the deletion of a metric set and an updater tick, unless a quarter of the interval is
 /// less.
-pub(in crate::controller) const TICK_MARGIN: Duration =
-    TICK_TIME.saturating_add(DELETION_WINDOW).saturating_add(FETCH_TIME);
+pub(crate) const TICK_MARGIN: Duration = TICK_TIME.saturating_add(DELETION_WINDOW).saturating_add(FETCH_TIME);
 /// How much of [`TICK_MARGIN`] is spare: a deletion is still safe if it is sent this much later than planned.
-pub(in crate::controller) const DELETION_WINDOW: Duration = Duration::from_millis(100);
+pub(crate) const DELETION_WINDOW: Duration = Duration::from_millis(100);
 /// A handover waits for the midpoint between two ticks, because a large aggregator takes a while to fetch tens of
 /// thousands of sets. It waits at most this long after a tick.
-pub(in crate::controller) const MAX_WAIT_AFTER_TICK: Duration = Duration::from_secs(5);
+pub(crate) const MAX_WAIT_AFTER_TICK: Duration = Duration::from_secs(5);
 /// The time that a handover tries to leave before the next tick. The downstream aggregator has to look up the new
 /// owner's sets, and does not update a set during the first second after that.
 const LOOKUP_TIME: Duration = SETTLING_TIME.saturating_add(TICK_MARGIN);
@@ -40,11 +39,11 @@ const TAKEOVER_DIVISOR: u32 = 5;
 /// The search for a time that is clear of all ticks gives up after this number of steps.
 const MAX_SEARCH_STEPS: usize = 100;
 /// Updaters with a longer interval take too long to look a set up at one tick and to fetch it at the next.
-pub(in crate::controller) const MAX_FAST_INTERVAL: Duration = SETTLING_TIME.saturating_mul(2);
+pub(crate) const MAX_FAST_INTERVAL: Duration = SETTLING_TIME.saturating_mul(2);
 
 /// When the updaters of each group tick.
 #[derive(Debug, Default)]
-pub(in crate::controller) struct UpdateSchedule {
+pub(crate) struct UpdateSchedule {
     /// The ticks of all updaters that fetch a group's sets: its own, and those of every downstream level.
     groups: BTreeMap<Name, BTreeSet<Ticks>>,
     intervals: BTreeMap<Name, Intervals>,
@@ -54,11 +53,11 @@ pub(in crate::controller) struct UpdateSchedule {
     /// The fetches of each group that receives no samples at other times.
     fetches: BTreeMap<Name, Vec<Fetch>>,
     /// The ticks of an earlier configuration at which a store that a deletion can crash still fetches.
-    pub(in crate::controller) outdated: BTreeSet<Ticks>,
+    pub(crate) outdated: BTreeSet<Ticks>,
 }
 
 impl UpdateSchedule {
-    pub(in crate::controller) fn of(site: &IndexedCluster) -> UpdateSchedule {
+    pub(crate) fn of(site: &IndexedCluster) -> UpdateSchedule {
         let Schedules { in_step, fetches, pushes, .. } = site.cluster.schedules(&site.relations);
         let mut schedule = UpdateSchedule::default();
         for (name, group) in &site.cluster.groups {
@@ -88,7 +87,7 @@ impl UpdateSchedule {
         schedule
     }
 
-    pub(in crate::controller) fn intervals(&self, group: &Name) -> &Intervals {
+    pub(crate) fn intervals(&self, group: &Name) -> &Intervals {
         self.intervals.get(group).unwrap_or(const { &Intervals::NONE })
     }
 
@@ -97,19 +96,19 @@ impl UpdateSchedule {
         self.downstream.get(group).into_iter().flatten().chain([group]).map(|group| self.intervals(group))
     }
 
-    pub(in crate::controller) fn exact(&self, group: &Name) -> &ExactTiming {
+    pub(crate) fn exact(&self, group: &Name) -> &ExactTiming {
         self.exact.get(group).unwrap_or(const { &ExactTiming::NONE })
     }
 
     /// Returns when the first sample is lost, if a group has served its ticks up to `served_until` and no later one.
     /// Returns `None` if a sample can be lost at any time.
-    pub(in crate::controller) fn first_loss(&self, group: &Name, served_until: WallTime) -> Option<WallTime> {
+    pub(crate) fn first_loss(&self, group: &Name, served_until: WallTime) -> Option<WallTime> {
         self.fetches.get(group)?.iter().map(|fetch| fetch.ticks.next_after(served_until) + fetch.on_offer_for).min()
     }
 
     /// Returns until when the takeover of `sets` metric sets can be put off without a loss; `None` if waiting is never
     /// free. `served_until` is as for [`Self::first_loss`].
-    pub(in crate::controller) fn free_wait_end(
+    pub(crate) fn free_wait_end(
         &self,
         site: &IndexedCluster,
         group: &Name,
@@ -123,37 +122,32 @@ impl UpdateSchedule {
     }
 
     /// Returns the next tick of those of a group's own updaters whose interval exceeds [`MAX_FAST_INTERVAL`].
-    pub(in crate::controller) fn next_slow_tick(&self, group: &Name, after: WallTime) -> Option<WallTime> {
+    pub(crate) fn next_slow_tick(&self, group: &Name, after: WallTime) -> Option<WallTime> {
         let slow = self.fetches.get(group)?.iter().filter(|fetch| fetch.ticks.interval() > MAX_FAST_INTERVAL);
         slow.map(|fetch| fetch.ticks.next_after(after)).min()
     }
 
     /// Returns the latest tick of a group's own updaters.
-    pub(in crate::controller) fn last_tick(&self, group: &Name, time: WallTime) -> Option<WallTime> {
+    pub(crate) fn last_tick(&self, group: &Name, time: WallTime) -> Option<WallTime> {
         self.fetches.get(group)?.iter().map(|fetch| time - fetch.ticks.since_last(time)).max()
     }
 
-    pub(in crate::controller) fn has_ticks(&self, group: &Name, ticks: Ticks) -> bool {
+    pub(crate) fn has_ticks(&self, group: &Name, ticks: Ticks) -> bool {
         self.groups.get(group).is_some_and(|all| all.contains(&ticks))
     }
 
     /// Returns the time in which each updater has ticked that fetches a group's sets, on any level.
-    pub(in crate::controller) fn all_ticked_after(&self, group: &Name) -> Duration {
+    pub(crate) fn all_ticked_after(&self, group: &Name) -> Duration {
         self.onwards_from(group).map(Intervals::all_arrived_after).max().unwrap_or_default()
     }
 
     /// Like [`Self::all_ticked_after`], but only for the leading updaters, which set the pace of a handover.
-    pub(in crate::controller) fn handover_interval(&self, group: &Name) -> Duration {
+    pub(crate) fn handover_interval(&self, group: &Name) -> Duration {
         self.onwards_from(group).map(Intervals::leading_interval).max().unwrap_or_default()
     }
 
     /// Returns the longest time until the next sample of a set has passed a group and all levels downstream.
-    pub(in crate::controller) fn transit_time(
-        &self,
-        group: &Name,
-        set: SetIdentity<'_>,
-        sampled: Option<Duration>,
-    ) -> Duration {
+    pub(crate) fn transit_time(&self, group: &Name, set: SetIdentity<'_>, sampled: Option<Duration>) -> Duration {
         let levels = self.onwards_from(group).map(|intervals| intervals.first_lookup_after(None, [set]));
         levels.fold(sampled.unwrap_or_default(), Duration::saturating_add)
     }
@@ -161,14 +155,14 @@ impl UpdateSchedule {
     /// Returns the ticks of all updaters that fetch a daemon's sets, on any level.
     ///
     /// The sets may be deleted only between these ticks. Otherwise, a sample on its way to a store can be lost.
-    pub(in crate::controller) fn ticks_affecting(&self, relations: &Relations, daemon: &Name) -> BTreeSet<Ticks> {
+    pub(crate) fn ticks_affecting(&self, relations: &Relations, daemon: &Name) -> BTreeSet<Ticks> {
         let own = relations.group_of(daemon).into_iter();
         let groups = own.chain(relations.groups_above(daemon));
         groups.filter_map(|group| self.groups.get(group)).flatten().copied().collect()
     }
 
     /// Returns whether a daemon's sets are fetched so rarely, on any level, that a recovery must not wait for a tick.
-    pub(in crate::controller) fn is_fetched_slowly(&self, relations: &Relations, daemon: &Name) -> bool {
+    pub(crate) fn is_fetched_slowly(&self, relations: &Relations, daemon: &Name) -> bool {
         self.ticks_affecting(relations, daemon).iter().any(|ticks| ticks.interval() > MAX_FAST_INTERVAL)
     }
 }
@@ -178,32 +172,32 @@ fn replacement_ticks(fetch: &Fetch) -> Ticks {
 }
 
 /// Returns how long a move at an interval may take: `at_least`, or [`INTERVALS_PER_MOVE`] intervals if that is longer.
-pub(in crate::controller) fn move_timeout(interval: Duration, at_least: Duration) -> Duration {
+pub(crate) fn move_timeout(interval: Duration, at_least: Duration) -> Duration {
     at_least.max(interval.saturating_mul(INTERVALS_PER_MOVE))
 }
 
 /// Returns how long after its time a tick may still be fetching and storing this number of metric sets.
-pub(in crate::controller) fn tick_duration(sets: usize) -> Duration {
+pub(crate) fn tick_duration(sets: usize) -> Duration {
     TICK_MARGIN + tick_work(sets)
 }
 
 /// Returns the interval of an updater, or `None` if it is not positive or only the daemon knows it.
-pub(in crate::controller) fn interval_of(updater: &Updater) -> Option<Duration> {
+pub(crate) fn interval_of(updater: &Updater) -> Option<Duration> {
     updater.interval.duration().filter(|interval| !interval.is_zero())
 }
 
 /// Returns the schedule of an updater, or `None` if only the daemon knows it.
-pub(in crate::controller) fn ticks_of(updater: &Updater) -> Option<Ticks> {
+pub(crate) fn ticks_of(updater: &Updater) -> Option<Ticks> {
     Ticks::of(Some(&updater.interval), updater.offset.as_ref())
 }
 
 /// Returns the time until the next tick of any of these updaters.
-pub(in crate::controller) fn until_next_tick(updaters: &[Updater], now: WallTime) -> Duration {
+pub(crate) fn until_next_tick(updaters: &[Updater], now: WallTime) -> Duration {
     updaters.iter().filter_map(ticks_of).map(|ticks| ticks.until_next(now)).min().unwrap_or_default()
 }
 
 /// Returns the time since the latest tick of any of these updaters; `None` if only the daemon knows their schedules.
-pub(in crate::controller) fn since_last_tick(updaters: &[Updater], now: WallTime) -> Option<Duration> {
+pub(crate) fn since_last_tick(updaters: &[Updater], now: WallTime) -> Option<Duration> {
     updaters.iter().filter_map(ticks_of).map(|ticks| ticks.since_last(now)).min()
 }
 
@@ -214,7 +208,7 @@ pub(in crate::controller) fn since_last_tick(updaters: &[Updater], now: WallTime
 /// multiple and its offset therefore misses that tick, as seen on 4.4, 4.5 and the development branch. The updater that
 /// it replaces must still be running then, and until the other updaters have gone through the daemon's `sets`: a stop
 /// cancels a tick that waits for them.
-pub(in crate::controller) fn until_current_tick_done(updater: &Updater, sets: usize, now: WallTime) -> Duration {
+pub(crate) fn until_current_tick_done(updater: &Updater, sets: usize, now: WallTime) -> Duration {
     let Some(interval) = interval_of(updater) else { return Duration::ZERO };
     let offset = match updater.mode {
         // The updater uses the offsets of its sets, which a daemon accepts up to half of the interval.
@@ -245,7 +239,7 @@ fn until_clear_of_ticks(ticks: Ticks, sets: usize, time: WallTime) -> Option<Dur
 
 /// Returns the wait until a time that is clear of all ticks, each of which stores `sets` metric sets. If there is none
 /// soon, only the fastest updater counts.
-pub(in crate::controller) fn until_deletion_is_safe(from: WallTime, ticks: &BTreeSet<Ticks>, sets: usize) -> Duration {
+pub(crate) fn until_deletion_is_safe(from: WallTime, ticks: &BTreeSet<Ticks>, sets: usize) -> Duration {
     let mut wait = Duration::ZERO;
     for _ in 0..MAX_SEARCH_STEPS {
         match ticks.iter().filter_map(|ticks| until_clear_of_ticks(*ticks, sets, from + wait)).max() {
@@ -259,7 +253,7 @@ pub(in crate::controller) fn until_deletion_is_safe(from: WallTime, ticks: &BTre
 
 /// Returns the wait until the best time to stop a producer in a handover: the midpoint between two ticks, or earlier if
 /// [`LOOKUP_TIME`] or [`MAX_WAIT_AFTER_TICK`] requires it. Each tick stores `sets` metric sets.
-pub(in crate::controller) fn until_best_handover(from: WallTime, ticks: &BTreeSet<Ticks>, sets: usize) -> Duration {
+pub(crate) fn until_best_handover(from: WallTime, ticks: &BTreeSet<Ticks>, sets: usize) -> Duration {
     let shortest = ticks.iter().map(|ticks| ticks.interval()).min().unwrap_or_default();
     let around = |time: WallTime| {
         let since_last = ticks.iter().map(|ticks| ticks.since_last(time)).min().unwrap_or_default();

@@ -21,67 +21,67 @@ use crate::util::time::timestamp;
 use crate::util::{MonoTime, Name, NameSet, WallTime};
 
 /// The development branch is never queried for the store statistics of more sets, which take it 0.1 ms per set.
-pub(in crate::controller) const MAX_SETS_FOR_STORE_QUERY: usize = 3_000;
+pub(crate) const MAX_SETS_FOR_STORE_QUERY: usize = 3_000;
 /// A fetch is stuck when this number of consecutive polls have seen it in progress.
 const PRODUCER_STUCK_AFTER_POLLS: u32 = 2;
 
 #[derive(Debug, Default)]
-pub(in crate::controller) struct DaemonView {
-    pub(in crate::controller) contact: Contact,
+pub(crate) struct DaemonView {
+    pub(crate) contact: Contact,
     /// When the daemon last went down or came up; `None` for a daemon that has been up since maestro first connected.
-    pub(in crate::controller) since: Option<MonoTime>,
+    pub(crate) since: Option<MonoTime>,
     /// Since when the daemon has been down, for operators. Unlike `since`, it outlasts this process, and no decision
     /// depends on it. While `contact` is unknown, it is the outage from the checkpoint.
-    pub(in crate::controller) outage: Option<Outage>,
+    pub(crate) outage: Option<Outage>,
     /// Why the latest attempt to connect has failed. `source` keeps the reason of an aggregator that hung and then exited.
-    pub(in crate::controller) latest_error: Option<DownReason>,
+    pub(crate) latest_error: Option<DownReason>,
     /// The time up to which the stores had served all ticks for this aggregator's sets, at its latest failure; `None` if
     /// that is in doubt ([`crate::controller::first_fetch::served_ticks`]).
-    pub(in crate::controller) served_until: Option<WallTime>,
+    pub(crate) served_until: Option<WallTime>,
     /// The aggregator has responded to the first probe of a new connection, and its first query is under way.
-    pub(in crate::controller) is_being_queried: bool,
-    pub(in crate::controller) responsiveness: Responsiveness,
+    pub(crate) is_being_queried: bool,
+    pub(crate) responsiveness: Responsiveness,
     /// The daemon matched its desired state when they were last compared.
-    pub(in crate::controller) in_sync: bool,
+    pub(crate) in_sync: bool,
     /// The daemon has not been sent all changes since its configuration, its assignment or its connection last changed. Only for
     /// the status.
-    pub(in crate::controller) is_outdated: bool,
+    pub(crate) is_outdated: bool,
     /// The daemon runs LDMS 4.4.
-    pub(in crate::controller) is_v44: bool,
-    pub(in crate::controller) source: SourceView,
+    pub(crate) is_v44: bool,
+    pub(crate) source: SourceView,
     /// The configured storage policies that were not running when the daemon last had all its changes, and since when.
-    pub(in crate::controller) idle_policies: BTreeMap<Name, MonoTime>,
-    pub(in crate::controller) refusing_policies: RefusingPolicies,
+    pub(crate) idle_policies: BTreeMap<Name, MonoTime>,
+    pub(crate) refusing_policies: RefusingPolicies,
     /// The aggregator's updaters have ceased to start fetches, and it has got no new sample since.
-    pub(in crate::controller) is_stalled: bool,
+    pub(crate) is_stalled: bool,
     /// The producers that the daemon has started, and those that have advertised themselves to it.
-    pub(in crate::controller) producers: BTreeMap<Name, ProducerView>,
+    pub(crate) producers: BTreeMap<Name, ProducerView>,
     /// The message counts of the subscriptions at the last survey, for the status. No decision depends on it.
-    pub(in crate::controller) subscriptions: Vec<Subscribed>,
+    pub(crate) subscriptions: Vec<Subscribed>,
     /// The memory for metric sets at the last survey, for the status.
-    pub(in crate::controller) set_memory: Option<SetMemory>,
+    pub(crate) set_memory: Option<SetMemory>,
     /// The derived containers at the last survey, for the status.
-    pub(in crate::controller) containers: Vec<DerivedContainer>,
+    pub(crate) containers: Vec<DerivedContainer>,
 }
 
 impl DaemonView {
     /// Returns the view of a daemon of another maestro instance.
-    pub(in crate::controller) fn remote(source: SourceView) -> DaemonView {
+    pub(crate) fn remote(source: SourceView) -> DaemonView {
         let contact = source.down.as_ref().map_or(Contact::Responding, |reason| Contact::lost(reason, None));
         DaemonView { contact, source, ..DaemonView::default() }
     }
 
-    pub(in crate::controller) fn is_silent(&self) -> bool {
+    pub(crate) fn is_silent(&self) -> bool {
         self.contact.silence().is_some()
     }
 
     /// Returns the storage policies for which the daemon stores nothing.
-    pub(in crate::controller) fn failing_policies(&self) -> impl Iterator<Item = &Name> {
+    pub(crate) fn failing_policies(&self) -> impl Iterator<Item = &Name> {
         self.idle_policies.keys().chain(self.refusing_policies.names())
     }
 
     /// Counts the metric sets that the started producers offer.
-    pub(in crate::controller) fn offered_sets(&self) -> usize {
+    pub(crate) fn offered_sets(&self) -> usize {
         self.producers.values().map(|producer| producer.offered).sum()
     }
 }
@@ -139,15 +139,15 @@ pub struct SourceView {
 /// The state that a listening aggregator publishes for the daemons that advertise themselves to it. [`SourceView`]
 /// describes the fields.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(in crate::controller) struct Reception {
-    pub(in crate::controller) disconnected_advertisers: NameSet,
-    pub(in crate::controller) is_lagging: bool,
-    pub(in crate::controller) group_endpoints: BTreeSet<String>,
-    pub(in crate::controller) listens_as_v44: Option<bool>,
+pub(crate) struct Reception {
+    pub(crate) disconnected_advertisers: NameSet,
+    pub(crate) is_lagging: bool,
+    pub(crate) group_endpoints: BTreeSet<String>,
+    pub(crate) listens_as_v44: Option<bool>,
 }
 
 impl Reception {
-    pub(in crate::controller) fn in_view(source: &SourceView) -> Reception {
+    pub(crate) fn in_view(source: &SourceView) -> Reception {
         let SourceView { disconnected_advertisers, is_lagging, group_endpoints, listens_as_v44, .. } = source.clone();
         Reception { disconnected_advertisers, is_lagging, group_endpoints, listens_as_v44 }
     }
@@ -155,18 +155,18 @@ impl Reception {
 
 /// What has happened to a daemon of another maestro instance between two publications of its [`SourceView`].
 #[derive(Debug)]
-pub(in crate::controller) struct SourceChanges {
+pub(crate) struct SourceChanges {
     /// When the daemon's host lost an IP address, if the previous publication did not show that.
-    pub(in crate::controller) moved_at: Option<WallTime>,
-    pub(in crate::controller) has_enabled_services: bool,
-    pub(in crate::controller) has_begun_listening: bool,
-    pub(in crate::controller) has_returned: bool,
+    pub(crate) moved_at: Option<WallTime>,
+    pub(crate) has_enabled_services: bool,
+    pub(crate) has_begun_listening: bool,
+    pub(crate) has_returned: bool,
 }
 
 impl SourceView {
     /// Compares two publications. The services in a first publication do not count as new, because their time may be
     /// old.
-    pub(in crate::controller) fn changes_since(&self, previous: Option<&SourceView>) -> SourceChanges {
+    pub(crate) fn changes_since(&self, previous: Option<&SourceView>) -> SourceChanges {
         let has_moved = self.moved_at > previous.and_then(|previous| previous.moved_at);
         SourceChanges {
             moved_at: if has_moved { self.moved_at } else { None },
@@ -190,99 +190,99 @@ pub struct SetsView {
 
 impl SetsView {
     /// Returns whether the weights of the individual sets are known.
-    pub(in crate::controller) fn is_listed(&self) -> bool {
+    pub(crate) fn is_listed(&self) -> bool {
         self.each.len() == self.load.sets
     }
 
     /// Returns the weight of a set, or the mean weight if the sets are not listed.
-    pub(in crate::controller) fn weight_of(&self, set: &str) -> Option<Weight> {
+    pub(crate) fn weight_of(&self, set: &str) -> Option<Weight> {
         if self.is_listed() { Some(self.each.get(set)?.1) } else { Some(self.load.weight.scaled(1, self.load.sets)) }
     }
 
     /// Returns the total load of the sets that are keys of `sets`.
-    pub(in crate::controller) fn load_of(&self, sets: &BTreeMap<String, String>) -> Load {
+    pub(crate) fn load_of(&self, sets: &BTreeMap<String, String>) -> Load {
         sets.keys().filter_map(|set| self.weight_of(set)).map(Load::of).fold(Load::default(), Load::and)
     }
 }
 
 /// One producer on one aggregator.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(in crate::controller) struct ProducerView {
-    pub(in crate::controller) is_started: bool,
-    pub(in crate::controller) is_connected: bool,
+pub(crate) struct ProducerView {
+    pub(crate) is_started: bool,
+    pub(crate) is_connected: bool,
     /// When `is_connected` last changed; `None` if the producer has never been connected.
-    pub(in crate::controller) connection_since: Option<MonoTime>,
+    pub(crate) connection_since: Option<MonoTime>,
     /// How long the connection had lasted, if the producer has lost one.
-    pub(in crate::controller) was_connected_for: Option<Duration>,
+    pub(crate) was_connected_for: Option<Duration>,
     /// Since when [`Self::is_advertising`] has held.
-    pub(in crate::controller) advertising_since: Option<MonoTime>,
+    pub(crate) advertising_since: Option<MonoTime>,
     /// When [`Self::is_advertising`] has ceased to hold; `None` while it holds, or if it never has.
-    pub(in crate::controller) advertised_until: Option<MonoTime>,
+    pub(crate) advertised_until: Option<MonoTime>,
     /// The producer is not configured, but has advertised itself.
-    pub(in crate::controller) is_advertised: bool,
+    pub(crate) is_advertised: bool,
     /// The producer has advertised itself, and is waiting to be started.
-    pub(in crate::controller) is_waiting: bool,
+    pub(crate) is_waiting: bool,
     /// The producer is started, but none of its sets is ready and no updater includes it.
-    pub(in crate::controller) is_idle: bool,
+    pub(crate) is_idle: bool,
     /// The producer has advertised itself, and a later report showed a permanent updater that does not list it.
-    pub(in crate::controller) is_left_out: bool,
+    pub(crate) is_left_out: bool,
     /// The number of sets that the producer offers.
-    pub(in crate::controller) offered: usize,
+    pub(crate) offered: usize,
     /// The number of sets that are ready to be fetched.
-    pub(in crate::controller) ready: usize,
+    pub(crate) ready: usize,
     /// Since when no set has been ready or, if `ready` is above 0, at least one.
-    pub(in crate::controller) readiness_since: MonoTime,
+    pub(crate) readiness_since: MonoTime,
     /// Since when at least `ready` sets have been ready without interruption.
-    pub(in crate::controller) ready_since: MonoTime,
+    pub(crate) ready_since: MonoTime,
     /// When the aggregator last reported this producer; `None` if the only report may predate the latest commands.
-    pub(in crate::controller) seen_at: Option<MonoTime>,
+    pub(crate) seen_at: Option<MonoTime>,
     /// When the latest temporary updater for this producer had done its job.
-    pub(in crate::controller) boosted_until: Option<MonoTime>,
-    pub(in crate::controller) flow: Flow,
+    pub(crate) boosted_until: Option<MonoTime>,
+    pub(crate) flow: Flow,
 }
 
 /// Whether new samples of a producer are arriving on an aggregator ([`crate::controller::data_health::sample_flow`]).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(in crate::controller) struct Flow {
+pub(crate) struct Flow {
     /// The aggregator has fetched a new sample after this time; `None` if no new sample has been seen.
-    pub(in crate::controller) fetched_after: Option<MonoTime>,
+    pub(crate) fetched_after: Option<MonoTime>,
     /// When a probe or a survey last included the producer.
-    pub(in crate::controller) polled_at: Option<MonoTime>,
+    pub(crate) polled_at: Option<MonoTime>,
     /// When the newest sample was first seen.
-    pub(in crate::controller) since: MonoTime,
+    pub(crate) since: MonoTime,
     /// The age of the newest sample at the last poll; `None` without a sample.
-    pub(in crate::controller) age: Option<Duration>,
+    pub(crate) age: Option<Duration>,
     /// The timing of the fastest set that represents the producer in probes; `None` if it is unknown.
-    pub(in crate::controller) timing: Option<SetTiming>,
+    pub(crate) timing: Option<SetTiming>,
     /// A newer sample should have arrived.
-    pub(in crate::controller) is_late: bool,
+    pub(crate) is_late: bool,
     /// When any of the producer's sets last changed, or was first seen.
-    pub(in crate::controller) changed_at: MonoTime,
+    pub(crate) changed_at: MonoTime,
     /// When the next sample after `changed_at` should have arrived.
-    pub(in crate::controller) overdue_at: Option<MonoTime>,
+    pub(crate) overdue_at: Option<MonoTime>,
     /// A survey has shown that none of the producer's sets got the sample that was due.
-    pub(in crate::controller) stands_still: bool,
+    pub(crate) stands_still: bool,
     /// The next poll may show that samples have stopped, or have resumed.
-    pub(in crate::controller) is_suspect: bool,
+    pub(crate) is_suspect: bool,
     /// Since when each poll has seen a fetch in progress.
-    pub(in crate::controller) pending_since: Option<MonoTime>,
+    pub(crate) pending_since: Option<MonoTime>,
     /// The number of consecutive polls that have seen the same fetch in progress, although a fetch takes milliseconds.
     /// While the newest sample is fresh, the first three polls do not count.
-    pub(in crate::controller) stuck_polls: u32,
+    pub(crate) stuck_polls: u32,
 }
 
 /// How often the samples of a metric set reach a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::controller) struct SetTiming {
+pub(crate) struct SetTiming {
     /// The usual time between two arrivals: the longest interval on the way.
-    pub(in crate::controller) interval: Duration,
+    pub(crate) interval: Duration,
     /// The longest time between two arrivals: the sum of the intervals on the way.
-    pub(in crate::controller) at_most: Duration,
+    pub(crate) at_most: Duration,
 }
 
 /// How far an aggregator is in collecting a producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::controller) enum CollectionState {
+pub(crate) enum CollectionState {
     /// The producer is not started.
     Stopped,
     /// The producer is started, but no updater includes it.
@@ -305,28 +305,28 @@ pub(in crate::controller) enum CollectionState {
 
 impl CollectionState {
     /// Returns whether the producer offers metric sets that should be collected.
-    pub(in crate::controller) fn has_sets(self) -> bool {
+    pub(crate) fn has_sets(self) -> bool {
         self == CollectionState::NotReady || self.is_ready()
     }
 
     /// Returns whether at least one set of the producer can be fetched.
-    pub(in crate::controller) fn is_ready(self) -> bool {
+    pub(crate) fn is_ready(self) -> bool {
         matches!(self, CollectionState::Fresh | CollectionState::Late | CollectionState::Stuck { .. })
     }
 }
 
 impl ProducerView {
     /// Returns whether the daemon of an advertised producer is connected to the aggregator.
-    pub(in crate::controller) fn is_advertising(&self) -> bool {
+    pub(crate) fn is_advertising(&self) -> bool {
         self.is_advertised && (self.is_connected || self.is_waiting)
     }
 
     /// Returns whether a fetch hangs, and the connection delivers no other set either.
-    pub(in crate::controller) fn is_dead(&self) -> bool {
+    pub(crate) fn is_dead(&self) -> bool {
         self.flow.stands_still && self.state() == (CollectionState::Stuck { is_confirmed: true })
     }
 
-    pub(in crate::controller) fn state(&self) -> CollectionState {
+    pub(crate) fn state(&self) -> CollectionState {
         if !self.is_started {
             CollectionState::Stopped
         } else if self.is_idle {
@@ -348,12 +348,12 @@ impl ProducerView {
 }
 
 /// Counts the metric sets that all producers offer to an aggregator.
-pub(in crate::controller) fn offered_sets(observed: &Observation) -> usize {
+pub(crate) fn offered_sets(observed: &Observation) -> usize {
     observed.producers.values().map(|producer| producer.sets.len()).sum()
 }
 
 /// Returns whether an aggregator reports for each metric set whether it reaches a store.
-pub(in crate::controller) fn reports_stores_by_set(observed: &Observation) -> bool {
+pub(crate) fn reports_stores_by_set(observed: &Observation) -> bool {
     observed.build.has_store_statistics_by_set() && offered_sets(observed) <= MAX_SETS_FOR_STORE_QUERY
 }
 

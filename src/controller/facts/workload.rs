@@ -12,22 +12,22 @@ const TICK_FACTOR: u32 = 4;
 const MOVE_FACTOR: u32 = 20;
 
 /// Returns the CPU time for fetching these sets once.
-pub(in crate::controller) fn fetch_work(sets: usize) -> Duration {
+pub(crate) fn fetch_work(sets: usize) -> Duration {
     times(TIME_PER_SET, sets)
 }
 
 /// Returns the CPU time for this many tests of a set's name against an expression. Long names take longer than those
 /// that were measured.
-pub(in crate::controller) fn match_work(matches: usize) -> Duration {
+pub(crate) fn match_work(matches: usize) -> Duration {
     times(TIME_PER_MATCH, matches).saturating_mul(TICK_FACTOR)
 }
 
 /// Returns how much longer a tick may take with these sets than with a few.
-pub(in crate::controller) fn tick_work(sets: usize) -> Duration {
+pub(crate) fn tick_work(sets: usize) -> Duration {
     fetch_work(sets).saturating_mul(TICK_FACTOR)
 }
 
 /// Returns how much longer a daemon may take to look these sets up, or to delete them, than a few.
-pub(in crate::controller) fn move_work(sets: usize) -> Duration {
+pub(crate) fn move_work(sets: usize) -> Duration {
     fetch_work(sets).saturating_mul(MOVE_FACTOR)
 }

@@ -11,7 +11,7 @@ use crate::report::ClusterEvent;
 use crate::util::{MonoTime, Name, Now};
 
 #[derive(Debug, Default)]
-pub(in crate::controller) struct Failovers(Vec<Failover>);
+pub(crate) struct Failovers(Vec<Failover>);
 
 #[derive(Debug)]
 struct Failover {
@@ -30,13 +30,13 @@ enum Phase {
 
 impl Failovers {
     /// Records the failure of an aggregator. It replaces an earlier one whose producers are still being reassigned.
-    pub(in crate::controller) fn begin(&mut self, failed: &Name, before: LastDelivery) {
+    pub(crate) fn begin(&mut self, failed: &Name, before: LastDelivery) {
         self.0.retain(|failover| !failover.is_reassigning(failed));
         self.0.push(Failover { failed: failed.clone(), before: Some(before), phase: Phase::Reassigning });
     }
 
     /// Begins to wait for the samples of the producers that have been taken over.
-    pub(in crate::controller) fn on_taken_over(
+    pub(crate) fn on_taken_over(
         &mut self,
         state: &ClusterState,
         group: &Name,
@@ -55,7 +55,7 @@ impl Failovers {
 
     /// Ends the failovers whose samples have arrived or are overdue, and returns their events.
     #[must_use]
-    pub(in crate::controller) fn poll(&mut self, state: &ClusterState, now: Now) -> Vec<ClusterEvent> {
+    pub(crate) fn poll(&mut self, state: &ClusterState, now: Now) -> Vec<ClusterEvent> {
         let has_ended =
             |failover: &mut Failover| failover.arrival_mut().is_some_and(|arrival| arrival.poll(state, now.mono));
         let event = |Failover { before, phase, .. }| match phase {
@@ -66,18 +66,18 @@ impl Failovers {
     }
 
     /// Ends the failovers in which no producer has turned out to need a new owner.
-    pub(in crate::controller) fn end_without_takeover(&mut self, state: &ClusterState) {
+    pub(crate) fn end_without_takeover(&mut self, state: &ClusterState) {
         self.0.retain(|failover| failover.arrival().is_some() || !is_reassigned(state, &failover.failed));
     }
 
     /// Returns whether the failure of an aggregator needs no further action from any maestro instance.
-    pub(in crate::controller) fn is_over(&self, state: &ClusterState, failed: &Name) -> bool {
+    pub(crate) fn is_over(&self, state: &ClusterState, failed: &Name) -> bool {
         state.planner_of(failed).is_some_and(|planner| planner.has_settled_failure_of(failed))
             && self.0.iter().all(|failover| failover.failed != *failed || failover.arrival().is_none())
     }
 
     /// Returns the metric sets that the next probe of an aggregator must query.
-    pub(in crate::controller) fn sets_to_probe(&self, state: &ClusterState, aggregator: &Name) -> Vec<String> {
+    pub(crate) fn sets_to_probe(&self, state: &ClusterState, aggregator: &Name) -> Vec<String> {
         if self.0.is_empty() || !state.is_aggregator(aggregator) {
             return Vec::new();
         }
@@ -85,12 +85,12 @@ impl Failovers {
     }
 
     /// Returns the metric sets whose arrival on the last level a failover is waiting for.
-    pub(in crate::controller) fn awaited_sets(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn awaited_sets(&self) -> impl Iterator<Item = &str> {
         self.arrivals().flat_map(Arrival::awaited_sets)
     }
 
     /// Records that an aggregator has listed the `queried` sets or, if that is `None`, all its sets.
-    pub(in crate::controller) fn on_sets_listed(
+    pub(crate) fn on_sets_listed(
         &mut self,
         state: &ClusterState,
         aggregator: &Name,
@@ -102,14 +102,14 @@ impl Failovers {
         }
     }
 
-    pub(in crate::controller) fn retain(&mut self, state: &ClusterState) {
+    pub(crate) fn retain(&mut self, state: &ClusterState) {
         self.0.retain(|failover| match &failover.phase {
             Phase::Reassigning => state.planner_of(&failover.failed).is_some(),
             Phase::Arriving(arrival) => arrival.is_followed_here(state),
         });
     }
 
-    pub(in crate::controller) fn reset(&mut self) {
+    pub(crate) fn reset(&mut self) {
         self.0.clear();
     }
 

@@ -21,11 +21,11 @@ use crate::util::{MonoTime, Name, Now, WallTime};
 ///
 /// A daemon does not update a set during its first second ([`crate::ldmsd::operations::ticks`]), and maestro sees the
 /// set about 0.2 s late. The downstream levels look the set up in the meantime.
-pub(in crate::controller) const FIRST_FETCH_DELAY: Duration = SETTLING_TIME.saturating_sub(Duration::from_millis(100));
+pub(crate) const FIRST_FETCH_DELAY: Duration = SETTLING_TIME.saturating_sub(Duration::from_millis(100));
 
 /// The metric sets that a failed aggregator held, and the time up to which their samples were delivered.
 #[derive(Debug, Clone)]
-pub(in crate::controller) struct LastDelivery {
+pub(crate) struct LastDelivery {
     /// Since when the aggregator has fetched nothing.
     failed_at: WallTime,
     /// The downstream level has shown that the samples taken up to this time were delivered.
@@ -37,7 +37,7 @@ pub(in crate::controller) struct LastDelivery {
 impl LastDelivery {
     /// Describes an aggregator that held `copies`, and has fetched nothing since `since`; `None` if maestro has not
     /// listed its sets.
-    pub(in crate::controller) fn at_failure(
+    pub(crate) fn at_failure(
         state: &ClusterState,
         aggregator: &Name,
         copies: SetCopies,
@@ -53,18 +53,18 @@ impl LastDelivery {
         Some(LastDelivery { failed_at: now.wall_at(since), delivered_until, copies: Arc::new(copies) })
     }
 
-    pub(in crate::controller) fn is_observed(&self) -> bool {
+    pub(crate) fn is_observed(&self) -> bool {
         self.delivered_until.is_some()
     }
 
     /// Returns the metric sets that the aggregator held when it failed.
-    pub(in crate::controller) fn copies(&self) -> &SetCopies {
+    pub(crate) fn copies(&self) -> &SetCopies {
         &self.copies
     }
 
     /// Returns the lost samples, or `None` if there are none or they are unknown. `ready_at` has the time at which each
     /// producer's sets became ready on its new owner.
-    pub(in crate::controller) fn gap(
+    pub(crate) fn gap(
         &self,
         state: &ClusterState,
         group: &Name,
@@ -165,18 +165,13 @@ fn holder_of<'s>(state: &'s ClusterState, group: &Name, producer: &Name) -> Opti
     })
 }
 
-pub(in crate::controller) fn is_reportable(
-    state: &ClusterState,
-    group: &Name,
-    interruption: &Interruption,
-    now: Now,
-) -> bool {
+pub(crate) fn is_reportable(state: &ClusterState, group: &Name, interruption: &Interruption, now: Now) -> bool {
     now.mono >= interruption.due_at || holder_of(state, group, &interruption.producer).is_some()
 }
 
 /// Returns the event for producers whose samples pass again, with their loss. The blocked connections have taken their
 /// copies with them, so the current ones stand in.
-pub(in crate::controller) fn end_of_blockage(
+pub(crate) fn end_of_blockage(
     state: &ClusterState,
     group: &Name,
     interruptions: &[Interruption],

@@ -37,7 +37,7 @@ const SILENCE_MARGIN: Duration = Duration::from_secs(1);
 const MIN_LAST_LEVEL_LIMIT: Duration = Duration::from_secs(15);
 
 /// An aggregator that has not responded to a request.
-pub(in crate::controller) struct SilentAggregator<'a> {
+pub(crate) struct SilentAggregator<'a> {
     state: &'a ClusterState,
     name: &'a Name,
     group: &'a Name,
@@ -51,7 +51,7 @@ pub(in crate::controller) struct SilentAggregator<'a> {
 
 impl<'a> SilentAggregator<'a> {
     /// Returns `None` unless the daemon is an aggregator that is up.
-    pub(in crate::controller) fn new(
+    pub(crate) fn new(
         state: &'a ClusterState,
         name: &'a Name,
         since: MonoTime,
@@ -63,7 +63,7 @@ impl<'a> SilentAggregator<'a> {
         Some(SilentAggregator { state, name, group, view, sets, since, now })
     }
 
-    pub(in crate::controller) fn silence(&self) -> Suspect {
+    pub(crate) fn silence(&self) -> Suspect {
         Suspect::new(self.since, self.excused_until(), self.limits())
     }
 
@@ -91,7 +91,7 @@ impl<'a> SilentAggregator<'a> {
 
     /// Returns whether a sample has been lost by now, if the aggregator has stood still. Pushed samples have no known
     /// time, so they count only once the excuse has ended.
-    pub(in crate::controller) fn may_have_lost_samples(&self) -> bool {
+    pub(crate) fn may_have_lost_samples(&self) -> bool {
         let first_loss = self.state.schedule.first_loss(self.group, self.served_until(TICK_MARGIN));
         first_loss.map_or(!self.view.contact.is_excused(self.now.mono), |time| time <= self.now.wall)
     }

@@ -13,23 +13,23 @@ use crate::controller::state::ClusterState;
 use crate::util::Name;
 
 #[derive(Debug, Default)]
-pub(in crate::controller) struct ReplacedAggregators {
+pub(crate) struct ReplacedAggregators {
     names: BTreeSet<Name>,
 }
 
 impl ReplacedAggregators {
-    pub(in crate::controller) fn names(&self) -> &BTreeSet<Name> {
+    pub(crate) fn names(&self) -> &BTreeSet<Name> {
         &self.names
     }
 
-    pub(in crate::controller) fn retain(&mut self, state: &ClusterState) {
+    pub(crate) fn retain(&mut self, state: &ClusterState) {
         self.names.retain(|name| state.planner_of(name).is_some());
     }
 
     /// Updates the list for a group that has just been planned. Returns the aggregators that were added or removed,
     /// whose downstream groups need a new plan.
     #[must_use]
-    pub(in crate::controller) fn on_planned(&mut self, state: &ClusterState, group: &Name) -> Vec<Name> {
+    pub(crate) fn on_planned(&mut self, state: &ClusterState, group: &Name) -> Vec<Name> {
         let Some(planner) = state.planners.get(group) else { return Vec::new() };
         let mut changed = Vec::new();
         for aggregator in state.members(group) {

@@ -20,7 +20,7 @@ use crate::util::{MonoTime, Name, NameSet, Now, WallTime};
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default)]
-pub(in crate::controller) struct StoreFailover {
+pub(crate) struct StoreFailover {
     last_check_at: MonoTime,
     full_disks: NameSet,
     slow_stores: SlowStores,
@@ -28,13 +28,13 @@ pub(in crate::controller) struct StoreFailover {
 
 impl StoreFailover {
     /// Replaces the set of aggregators whose disks are full.
-    pub(in crate::controller) fn on_full_disks(&mut self, aggregators: NameSet) {
+    pub(crate) fn on_full_disks(&mut self, aggregators: NameSet) {
         self.full_disks = aggregators;
     }
 
     /// Records that a daemon has failed by its silence. A slow store does that, and its stop can still be in time by
     /// chance.
-    pub(in crate::controller) fn on_silent_failure(&mut self, state: &ClusterState, daemon: &Name, now: MonoTime) {
+    pub(crate) fn on_silent_failure(&mut self, state: &ClusterState, daemon: &Name, now: MonoTime) {
         let Some(group) = state.site.group_of(daemon).filter(|group| !group.stores.is_empty()) else { return };
         let is_up = |member: &Name| state.daemons.up(member).is_some();
         let has_partner = group.aggregators.iter().any(|member| member != daemon && is_up(member));
@@ -44,7 +44,7 @@ impl StoreFailover {
     }
 
     /// Records that a store is too slow to be stopped between two ticks. An operator's drain keeps its own end.
-    pub(in crate::controller) fn on_overdue_stop(&mut self, state: &ClusterState, store: &Name, now: MonoTime) {
+    pub(crate) fn on_overdue_stop(&mut self, state: &ClusterState, store: &Name, now: MonoTime) {
         if !state.drains.is_drained(store) {
             self.slow_stores.begin_rest(store, now);
             self.last_check_at = MonoTime::ORIGIN;
@@ -52,21 +52,21 @@ impl StoreFailover {
     }
 
     /// Ends the rest of a slow store. It stays drained if it has another fault.
-    pub(in crate::controller) fn on_undrained(&mut self, state: &ClusterState, store: &Name, now: MonoTime) {
+    pub(crate) fn on_undrained(&mut self, state: &ClusterState, store: &Name, now: MonoTime) {
         if state.drains.cannot_store(store) {
             self.slow_stores.end_rest(store, now);
             self.last_check_at = MonoTime::ORIGIN;
         }
     }
 
-    pub(in crate::controller) fn retain(&mut self, state: &ClusterState) {
+    pub(crate) fn retain(&mut self, state: &ClusterState) {
         self.full_disks.retain(|aggregator| state.is_aggregator(aggregator));
     }
 
     /// Returns all aggregators that should be drained, or `None` if no check is due. `skipping` are the aggregators
     /// that skip fetches.
     #[must_use]
-    pub(in crate::controller) fn poll<'n>(
+    pub(crate) fn poll<'n>(
         &mut self,
         state: &ClusterState,
         skipping: impl Iterator<Item = &'n Name>,

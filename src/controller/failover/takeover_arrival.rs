@@ -25,7 +25,7 @@ const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A takeover whose producers are being collected, but whose samples have not been seen on the last level.
 #[derive(Debug)]
-pub(in crate::controller) struct Arrival {
+pub(crate) struct Arrival {
     group: Name,
     takeover: CompletedTakeover,
     /// When the last producer was ready on its new owner.
@@ -56,7 +56,7 @@ struct Tracer {
 }
 
 impl Arrival {
-    pub(in crate::controller) fn new(
+    pub(crate) fn new(
         state: &ClusterState,
         group: &Name,
         takeover: CompletedTakeover,
@@ -80,21 +80,17 @@ impl Arrival {
     }
 
     /// Returns the metric sets that have yet to arrive on the last level.
-    pub(in crate::controller) fn awaited_sets(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn awaited_sets(&self) -> impl Iterator<Item = &str> {
         self.tracers.iter().map(|tracer| tracer.set.as_str())
     }
 
     /// Returns the awaited metric sets that an aggregator of the last level has not shown yet.
-    pub(in crate::controller) fn sets_missing_on(
-        &self,
-        state: &ClusterState,
-        aggregator: &Name,
-    ) -> impl Iterator<Item = &String> {
+    pub(crate) fn sets_missing_on(&self, state: &ClusterState, aggregator: &Name) -> impl Iterator<Item = &String> {
         self.tracers_missing_on(state, aggregator).map(|tracer| &tracer.set)
     }
 
     /// Records that an aggregator has listed the `queried` sets or, if that is `None`, all its sets.
-    pub(in crate::controller) fn on_sets_listed(
+    pub(crate) fn on_sets_listed(
         &mut self,
         state: &ClusterState,
         aggregator: &Name,
@@ -108,7 +104,7 @@ impl Arrival {
     }
 
     /// Catches up with the last level. Returns whether the samples have arrived or are overdue.
-    pub(in crate::controller) fn poll(&mut self, state: &ClusterState, now: MonoTime) -> bool {
+    pub(crate) fn poll(&mut self, state: &ClusterState, now: MonoTime) -> bool {
         let failed = &self.takeover.aggregator;
         if !state.daemons.is_up(failed) && !state.connections_to(failed).is_empty() {
             self.connected_until = now;
@@ -123,7 +119,7 @@ impl Arrival {
     }
 
     /// Returns whether this maestro instance still plans for the new owners.
-    pub(in crate::controller) fn is_followed_here(&self, state: &ClusterState) -> bool {
+    pub(crate) fn is_followed_here(&self, state: &ClusterState) -> bool {
         self.tracers.iter().all(|tracer| state.planner_of(&tracer.source.aggregator).is_some())
     }
 
@@ -140,12 +136,7 @@ impl Arrival {
         }
     }
 
-    pub(in crate::controller) fn into_event(
-        mut self,
-        state: &ClusterState,
-        before: Option<&LastDelivery>,
-        now: Now,
-    ) -> ClusterEvent {
+    pub(crate) fn into_event(mut self, state: &ClusterState, before: Option<&LastDelivery>, now: Now) -> ClusterEvent {
         self.missing_at.retain(|_, time| *time > self.collected_at + FIRST_FETCH_DELAY + USUAL_DOWNSTREAM_DELAY);
         let owners = state.planners.get(&self.group).map(|planner| planner.owners());
         for (producer, ready_at) in &mut self.takeover.ready_at {

@@ -22,7 +22,7 @@ use crate::report::Moving;
 use crate::util::{MonoTime, Name, WallTime};
 
 /// Returns the boosts for one move of producers, ordered from upstream to downstream.
-pub(in crate::controller) fn for_move(
+pub(crate) fn for_move(
     state: &ClusterState,
     phase: MovePhase,
     moving: &Moving,
@@ -51,11 +51,7 @@ pub(in crate::controller) fn for_move(
 
 /// Returns the boosts for the aggregators that reconnect to a daemon after a deliberate
 /// disconnection.
-pub(in crate::controller) fn for_reconnect(
-    state: &ClusterState,
-    daemon: &Name,
-    served_until: Option<WallTime>,
-) -> Vec<BoostRequest> {
+pub(crate) fn for_reconnect(state: &ClusterState, daemon: &Name, served_until: Option<WallTime>) -> Vec<BoostRequest> {
     let mut requests = Vec::new();
     for (group, producer) in state.site.relations.collected_by(daemon) {
         if let Some(owner) = state.owner_of(group, producer) {
@@ -73,7 +69,7 @@ pub(in crate::controller) fn for_reconnect(
 
 /// Returns the boosts that the failovers in progress could not request, because `placed` had
 /// no plan and their paths to the stores ended there.
-pub(in crate::controller) fn for_first_plan(state: &ClusterState, placed: &Name) -> Vec<BoostRequest> {
+pub(crate) fn for_first_plan(state: &ClusterState, placed: &Name) -> Vec<BoostRequest> {
     let failing_over = state.planners.iter().filter(|(_, planner)| planner.is_failing_over());
     let new_owners = failing_over.flat_map(|(group, _)| state.members(group)).filter(|member| state.has_work(member));
     let paths = new_owners.map(|owner| for_downstream(state, owner, &Arc::default(), None));
@@ -82,13 +78,13 @@ pub(in crate::controller) fn for_first_plan(state: &ClusterState, placed: &Name)
 }
 
 /// Returns the boosts for an aggregator whose tick has come too late for the next level ([`super::late_ticks`]).
-pub(in crate::controller) fn for_late_tick(state: &ClusterState, aggregator: &Name) -> Vec<BoostRequest> {
+pub(crate) fn for_late_tick(state: &ClusterState, aggregator: &Name) -> Vec<BoostRequest> {
     for_downstream(state, aggregator, &Arc::default(), None)
 }
 
 /// Like [`for_late_tick`], once the aggregator is known to have the samples. The next level then need not wait for them.
 /// A short boost matters, because a crash under it stores a sample twice, and a handover waits for its end.
-pub(in crate::controller) fn for_finished_late_tick(state: &ClusterState, aggregator: &Name) -> Vec<BoostRequest> {
+pub(crate) fn for_finished_late_tick(state: &ClusterState, aggregator: &Name) -> Vec<BoostRequest> {
     let mut requests = for_late_tick(state, aggregator);
     for (collector, producer) in collectors(&state.site, aggregator) {
         for request in &mut requests {
@@ -111,7 +107,7 @@ pub(super) fn is_always_slow(state: &ClusterState, aggregator: &Name, now: MonoT
 ///
 /// Only a fetch that hangs shows that the aggregator has failed. A slow updater may not fetch for a long time, and one
 /// that gets its samples pushed never does. The boosts fetch just the sets that are probed.
-pub(in crate::controller) fn for_suspect(state: &ClusterState, suspect: &Name, now: MonoTime) -> Vec<BoostRequest> {
+pub(crate) fn for_suspect(state: &ClusterState, suspect: &Name, now: MonoTime) -> Vec<BoostRequest> {
     let mut requests = Vec::new();
     if is_always_slow(state, suspect, now) {
         return requests;
@@ -147,7 +143,7 @@ pub(in crate::controller) fn for_suspect(state: &ClusterState, suspect: &Name, n
 /// Returns the boosts for the sets that `aggregator` releases by stopping `producer`, if that
 /// producer is one of the `replaced` aggregators. The new owners' copies can be looked up only now, and the failover's
 /// boosts may be over.
-pub(in crate::controller) fn for_released_sets(
+pub(crate) fn for_released_sets(
     state: &ClusterState,
     replaced: &BTreeSet<Name>,
     aggregator: &Name,
@@ -183,7 +179,7 @@ pub(in crate::controller) fn for_released_sets(
 }
 
 /// Returns what an aggregator's reconciler must know about the producers of its boosts.
-pub(in crate::controller) fn sources_of(state: &ClusterState, aggregator: &Name, now: MonoTime) -> BoostSources {
+pub(crate) fn sources_of(state: &ClusterState, aggregator: &Name, now: MonoTime) -> BoostSources {
     let producers = state.daemons.boosts(aggregator).map(Boosts::producers).unwrap_or_default();
     let is_busy = |producer: &&Name| {
         let upstream = state.producer_of(&Connection::new(aggregator, producer)).map(|producer| &producer.daemon);

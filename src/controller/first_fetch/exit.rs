@@ -16,7 +16,7 @@ const FINISH_TIME: Duration = Duration::from_secs(5);
 const TIMEOUT: Duration = Duration::from_millis(7_500);
 
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-pub(in crate::controller) enum Exit {
+pub(crate) enum Exit {
     #[default]
     NotRequested,
     Waiting {
@@ -27,12 +27,12 @@ pub(in crate::controller) enum Exit {
 }
 
 impl Exit {
-    pub(in crate::controller) fn begin(now: MonoTime) -> Exit {
+    pub(crate) fn begin(now: MonoTime) -> Exit {
         Exit::Waiting { since: now, stage: ExitStage::Finishing }
     }
 
     /// Returns the stage that the aggregators should be in now.
-    pub(in crate::controller) fn advance(&mut self, now: MonoTime) -> Option<ExitStage> {
+    pub(crate) fn advance(&mut self, now: MonoTime) -> Option<ExitStage> {
         let Exit::Waiting { since, stage } = self else { return None };
         if now >= *since + FINISH_TIME {
             *stage = ExitStage::Leaving;
@@ -41,7 +41,7 @@ impl Exit {
     }
 
     /// Completes the exit if nothing is left to wait for. Returns an event for each aggregator that then keeps boosts.
-    pub(in crate::controller) fn poll(&mut self, state: &ClusterState, now: MonoTime) -> Vec<ClusterEvent> {
+    pub(crate) fn poll(&mut self, state: &ClusterState, now: MonoTime) -> Vec<ClusterEvent> {
         let Exit::Waiting { since, stage } = *self else { return Vec::new() };
         let aggregators =
             || state.planners.keys().flat_map(|group| state.members(group)).filter_map(|name| state.daemons.get(name));
@@ -60,7 +60,7 @@ impl Exit {
         aggregators().filter(|daemon| daemon.is_up() || daemon.view().contact.is_hung()).filter_map(event).collect()
     }
 
-    pub(in crate::controller) fn next_deadline(self) -> Option<MonoTime> {
+    pub(crate) fn next_deadline(self) -> Option<MonoTime> {
         let Exit::Waiting { since, stage } = self else { return None };
         Some(since + if stage == ExitStage::Finishing { FINISH_TIME } else { TIMEOUT })
     }

@@ -17,7 +17,7 @@ use crate::controller::state::{ClusterState, Connection};
 use crate::util::{MonoTime, Name, Now};
 
 /// Returns whether an aggregator that responds again has been silent from one of its ticks until the next level has fetched.
-pub(in crate::controller) fn is_shown_by_silence(state: &ClusterState, aggregator: &Name, now: Now) -> bool {
+pub(crate) fn is_shown_by_silence(state: &ClusterState, aggregator: &Name, now: Now) -> bool {
     let is_late = || {
         let view = state.daemons.of(aggregator)?;
         let silent_since = match view.contact.health() {
@@ -37,7 +37,7 @@ pub(in crate::controller) fn is_shown_by_silence(state: &ClusterState, aggregato
 }
 
 /// Returns whether an aggregator has the samples that are overdue on one of its downstream connections.
-pub(in crate::controller) fn is_shown_by_samples(state: &ClusterState, aggregator: &Name, now: MonoTime) -> bool {
+pub(crate) fn is_shown_by_samples(state: &ClusterState, aggregator: &Name, now: MonoTime) -> bool {
     state.downstream_connections(aggregator).iter().any(|connection| {
         overdue_sets(state, connection, now)
             .is_some_and(|sets| sets.iter().all(|set| set.upstream.sampled_at > set.downstream.sampled_at))
@@ -45,11 +45,7 @@ pub(in crate::controller) fn is_shown_by_samples(state: &ClusterState, aggregato
 }
 
 /// Returns the upstream aggregators whose samples are overdue on `aggregator`, each with the sets to query there.
-pub(in crate::controller) fn queries(
-    state: &ClusterState,
-    aggregator: &Name,
-    now: MonoTime,
-) -> Vec<(Name, Vec<String>)> {
+pub(crate) fn queries(state: &ClusterState, aggregator: &Name, now: MonoTime) -> Vec<(Name, Vec<String>)> {
     let producers = state.site.relations.group_of(aggregator).and_then(|group| state.site.aggregators_below(group));
     let query = |producer| {
         let connection = Connection::new(aggregator, producer);

@@ -20,12 +20,7 @@ use crate::controller::state::{ClusterState, Connection};
 use crate::util::{MonoTime, Name, Now, WallTime};
 
 /// Returns the answer for an aggregator that has just failed, and has been unresponsive since `since`.
-pub(in crate::controller) fn at_failure(
-    state: &ClusterState,
-    aggregator: &Name,
-    since: MonoTime,
-    now: Now,
-) -> Option<WallTime> {
+pub(crate) fn at_failure(state: &ClusterState, aggregator: &Name, since: MonoTime, now: Now) -> Option<WallTime> {
     let path = settled_path(state, aggregator, now)?;
     let sets = path.iter().filter_map(|daemon| state.daemons.observed(daemon)).map(offered_sets).max()?;
     // The failure may have interrupted a tick.
@@ -35,7 +30,7 @@ pub(in crate::controller) fn at_failure(
 }
 
 /// Returns the answer for the sets that move away from an aggregator.
-pub(in crate::controller) fn at_move(
+pub(crate) fn at_move(
     state: &ClusterState,
     disconnections: &BTreeMap<Name, Disconnection>,
     phase: MovePhase,
@@ -66,18 +61,13 @@ fn at_stop(state: &ClusterState, aggregator: &Name, stopped_at: MonoTime, now: N
 
 /// Returns the answer for the end of a disconnection that began at `since`. Sets that have a second path must not wait
 /// for a tick, which would look them up on both ([`crate::ldmsd::operations::moving`]).
-pub(in crate::controller) fn at_reconnection(
-    state: &ClusterState,
-    daemon: &Name,
-    since: MonoTime,
-    now: Now,
-) -> Option<WallTime> {
+pub(crate) fn at_reconnection(state: &ClusterState, daemon: &Name, since: MonoTime, now: Now) -> Option<WallTime> {
     at_disconnection(state, daemon, since, now).filter(|_| !has_second_path(state, daemon))
 }
 
 /// Returns the answer for the sets behind a connection that restarts now. Only a boost for all of them shows that they
 /// owe a sample. One for some sets resumes afterwards, and fetches these.
-pub(in crate::controller) fn at_restart(state: &ClusterState, connection: &Connection, now: Now) -> Option<WallTime> {
+pub(crate) fn at_restart(state: &ClusterState, connection: &Connection, now: Now) -> Option<WallTime> {
     let source = &state.producer_of(connection)?.daemon;
     let boosted_at = state.daemons.boosts(&connection.aggregator)?.start_for_all_sets(&connection.producer);
     let is_settled = boosted_at.is_none_or(|time| now.mono < time) && !has_second_path(state, source);

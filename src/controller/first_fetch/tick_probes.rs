@@ -14,7 +14,7 @@ use crate::util::{MonoTime, Name, Now, WallTime};
 const PROBE_DELAY: Duration = TICK_TIME.saturating_add(FETCH_TIME);
 
 #[derive(Debug, Default)]
-pub(in crate::controller) struct TickProbes {
+pub(crate) struct TickProbes {
     polled_at: Option<WallTime>,
     next_deadline: Option<MonoTime>,
 }
@@ -22,7 +22,7 @@ pub(in crate::controller) struct TickProbes {
 impl TickProbes {
     /// Returns the aggregators to probe now.
     #[must_use]
-    pub(in crate::controller) fn poll(&mut self, state: &ClusterState, now: Now) -> Vec<Name> {
+    pub(crate) fn poll(&mut self, state: &ClusterState, now: Now) -> Vec<Name> {
         let mut due = Vec::new();
         self.next_deadline = None;
         for group in state.planners.keys() {
@@ -37,7 +37,7 @@ impl TickProbes {
         due
     }
 
-    pub(in crate::controller) fn next_deadline(&self) -> Option<MonoTime> {
+    pub(crate) fn next_deadline(&self) -> Option<MonoTime> {
         self.next_deadline
     }
 }

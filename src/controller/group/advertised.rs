@@ -103,7 +103,7 @@ impl GroupPlanner {
     /// Catches up with the advertised producers that the aggregators report. Returns whether the cluster in effect
     /// must be updated before the next plan.
     #[must_use]
-    pub(in crate::controller) fn discover(&mut self, context: PlanContext<'_>) -> bool {
+    pub(crate) fn discover(&mut self, context: PlanContext<'_>) -> bool {
         let listens = !context.group.listeners.is_empty();
         if !listens && self.roster.daemons.is_empty() {
             return false;
@@ -161,13 +161,13 @@ impl GroupPlanner {
     }
 
     /// Records that an aggregator of the group reports something new about these advertised producers.
-    pub(in crate::controller) fn on_advertised_changed(&mut self, producers: &[Name]) {
+    pub(crate) fn on_advertised_changed(&mut self, producers: &[Name]) {
         self.roster.presences.invalidate(producers);
     }
 
     /// Returns the advertised producers to which some aggregator that is up has no connection. Daemons that are down are
     /// left out: an instance that sees them boot first would take the old news for a rejection of each.
-    pub(in crate::controller) fn partly_connected<'a>(&self, context: PlanContext<'a>) -> Vec<&'a Producer> {
+    pub(crate) fn partly_connected<'a>(&self, context: PlanContext<'a>) -> Vec<&'a Producer> {
         let up = context.up().count();
         let mut presences = SortedLookup::new(self.roster.presences.by_producer());
         let lacks_connection =
@@ -178,7 +178,7 @@ impl GroupPlanner {
 
     /// Keeps the producers of daemons to which a new configuration only gives another name, and doubts those of daemons
     /// that get another address. Remembers the removed daemons whose producers may yet appear.
-    pub(in crate::controller) fn follow_daemons(&mut self, previous: &Cluster, current: &Cluster, now: MonoTime) {
+    pub(crate) fn follow_daemons(&mut self, previous: &Cluster, current: &Cluster, now: MonoTime) {
         let address = |daemon: &Daemon| Some((daemon.host.clone(), daemon.endpoints.first()?.port));
         let has_moved = |daemon: &Name| {
             let [was, is] = [previous, current].map(|cluster| cluster.daemons.get(daemon).and_then(address));
@@ -226,12 +226,12 @@ impl GroupPlanner {
     }
 
     /// Returns the daemon of each advertised producer, including the retired ones, for the checkpoint.
-    pub(in crate::controller) fn roster(&self) -> &AdvertisedDaemons {
+    pub(crate) fn roster(&self) -> &AdvertisedDaemons {
         &self.roster.daemons
     }
 
     /// Returns the advertised producers that belong in the cluster in effect, each with its daemon.
-    pub(in crate::controller) fn advertised(&self, site: &IndexedCluster, group: &Name) -> AdvertisedDaemons {
+    pub(crate) fn advertised(&self, site: &IndexedCluster, group: &Name) -> AdvertisedDaemons {
         let listens = site.cluster.groups.get(group).is_some_and(|group| !group.listeners.is_empty());
         let current = self.roster.daemons.iter();
         let current = current.filter(|(producer, daemon)| {
@@ -260,7 +260,7 @@ pub(super) fn absent_daemons(context: PlanContext<'_>) -> impl Iterator<Item = &
 
 /// Returns the daemons that have advertised themselves to an aggregator's group, and to which the aggregator has no
 /// connection now. An aggregator that was busy when a daemon advertised itself does not even list that producer.
-pub(in crate::controller) fn disconnected_advertisers(
+pub(crate) fn disconnected_advertisers(
     site: &IndexedCluster,
     partly_connected: &[&Producer],
     aggregator: &Name,

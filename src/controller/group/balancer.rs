@@ -22,7 +22,7 @@ const DOWNSTREAM_POLL_INTERVAL: Duration = Duration::from_secs(1);
 impl GroupPlanner {
     /// Returns whether all samplers have reported the weights of their metric sets, or have had the time to do so.
     /// An unreadable sampler is still being collected, so a guess of its weight must move nothing.
-    pub(in crate::controller) fn has_weights(&self, context: PlanContext<'_>) -> bool {
+    pub(crate) fn has_weights(&self, context: PlanContext<'_>) -> bool {
         // Another maestro instance may not have published the weights of its samplers yet.
         let is_awaited = |daemon: &Name| context.views.of(daemon).is_none() && context.site.cluster.is_managed(daemon);
         let is_unreadable = |daemon: &Name| {
@@ -37,7 +37,7 @@ impl GroupPlanner {
     }
 
     /// Returns the input of the placement algorithm.
-    pub(in crate::controller) fn situation(&self, context: PlanContext<'_>) -> PlacementInput {
+    pub(crate) fn situation(&self, context: PlanContext<'_>) -> PlacementInput {
         let producers = placeable_producers(context);
         let candidates = self.eligibility.candidates(&self.state, context, self.placed_at);
         let may_balance = !context.is_weighed || (self.is_placed() && self.has_weights(context));
@@ -146,7 +146,7 @@ fn units(state: &GroupState, context: PlanContext<'_>, producers: &[&Name]) -> V
 
 /// Returns the weight of each producer: that of its metric sets, or the same for all. A sampler with unknown sets gets
 /// the average weight, so that many samplers that are down do not all end up on one aggregator.
-pub(in crate::controller) fn weights(context: PlanContext<'_>, producers: &[&Name]) -> Vec<Weight> {
+pub(crate) fn weights(context: PlanContext<'_>, producers: &[&Name]) -> Vec<Weight> {
     if !context.is_weighed {
         return vec![Weight::unit(); producers.len()];
     }

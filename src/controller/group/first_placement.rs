@@ -23,13 +23,13 @@ const CONFIGURE_TIMEOUT_PER_DAEMON: Duration = Duration::from_millis(1);
 
 impl GroupPlanner {
     /// Returns whether the group has a plan, or enough is known to make one.
-    pub(in crate::controller) fn is_ready(&self, context: PlanContext<'_>) -> bool {
+    pub(crate) fn is_ready(&self, context: PlanContext<'_>) -> bool {
         self.is_placed() || (self.settle_deadline(context).is_none() && context.up().next().is_some())
     }
 
     /// Returns the aggregators that were in service before, and that the first plan is about to do without because they
     /// have not responded.
-    pub(in crate::controller) fn silent_members(&self, context: PlanContext<'_>) -> Vec<Name> {
+    pub(crate) fn silent_members(&self, context: PlanContext<'_>) -> Vec<Name> {
         if self.is_placed() || self.settle_deadline(context).is_some() || context.up().next().is_none() {
             return Vec::new();
         }
@@ -63,7 +63,7 @@ impl GroupPlanner {
     }
 
     /// Returns whether an aggregator that accepts connections but has never responded may only be busy.
-    pub(in crate::controller) fn excuses_silence(&self, context: PlanContext<'_>, reason: &DownReason) -> bool {
+    pub(crate) fn excuses_silence(&self, context: PlanContext<'_>, reason: &DownReason) -> bool {
         reason.cause().is_unanswered()
             && !self.is_placed()
             && self.free_wait_end(context).is_some_and(|end| context.now.mono < end)

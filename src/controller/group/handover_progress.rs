@@ -152,7 +152,7 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
 }
 
 /// Why the stop that ends a handover would lose metric sets if it were sent now.
-pub(in crate::controller) enum StopObstacle {
+pub(crate) enum StopObstacle {
     /// All aggregators must first disconnect from these daemons.
     Connections(Vec<Name>),
     /// They must, and cannot before this time.

@@ -9,18 +9,14 @@ use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::util::Name;
 
 impl GroupPlanner {
-    pub(in crate::controller) fn adopt_without_plan(&mut self, context: PlanContext<'_>) {
+    pub(crate) fn adopt_without_plan(&mut self, context: PlanContext<'_>) {
         self.eligibility.update(context, None, &mut self.state, &mut PlanOutcome::default());
         adoption::adopt(&mut self.state, context);
         self.placed_at = Some(context.now.mono);
     }
 
     /// Returns the assignments in which these producers have their new owners, and each runs only on its owner.
-    pub(in crate::controller) fn assignments_after(
-        &self,
-        new_owners: BTreeMap<Name, Name>,
-        context: PlanContext<'_>,
-    ) -> Assignments {
+    pub(crate) fn assignments_after(&self, new_owners: BTreeMap<Name, Name>, context: PlanContext<'_>) -> Assignments {
         let mut state = GroupState::default();
         for (producer, owner) in self.state.owners().iter().chain(&new_owners) {
             state.adopt(producer, owner);

@@ -279,10 +279,7 @@ impl GroupState {
 
 /// Returns the shares of a split producer: the producers that each collect some of its metric sets. Their names sort
 /// after the split producer's name.
-pub(in crate::controller) fn shares_of<'g>(
-    group: &'g AggregatorGroup,
-    whole: &Name,
-) -> impl Iterator<Item = &'g Producer> + use<'g> {
+pub(crate) fn shares_of<'g>(group: &'g AggregatorGroup, whole: &Name) -> impl Iterator<Item = &'g Producer> + use<'g> {
     let following = group.producers.range(share_name(whole, 1)..).map(|(_, producer)| producer);
     let whole = whole.clone();
     following.take_while(move |producer| producer.share.as_ref().is_some_and(|share| share.of == whole))

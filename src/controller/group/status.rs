@@ -26,11 +26,7 @@ use crate::util::{Name, NameSet, Now};
 
 impl GroupPlanner {
     /// Returns the status of the group. `planners` holds the planners of all groups.
-    pub(in crate::controller) fn status(
-        &self,
-        context: PlanContext<'_>,
-        planners: &BTreeMap<Name, GroupPlanner>,
-    ) -> Group {
+    pub(crate) fn status(&self, context: PlanContext<'_>, planners: &BTreeMap<Name, GroupPlanner>) -> Group {
         let mut summary = uncollected::summarize(context, &Diagnosis::new(self, context, planners));
         self.explain_pause(context, &mut summary.uncollected);
         self.explain_wait(context, &mut summary.uncollected);

@@ -26,7 +26,7 @@ pub enum Bulletin {
     Plugins(Option<BTreeMap<Name, PluginBehavior>>),
 }
 
-pub(in crate::controller) type Findings = Vec<(ConditionId, FindingTotals)>;
+pub(crate) type Findings = Vec<(ConditionId, FindingTotals)>;
 
 /// Daemons that have the same [`Profile`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,7 +34,7 @@ pub struct Cohort {
     pub(crate) daemons: NameSet,
     /// The start of each daemon's set names, unless that is the name of the daemon.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(in crate::controller) stems: BTreeMap<Name, Name>,
+    pub(crate) stems: BTreeMap<Name, Name>,
     pub(crate) profile: Profile,
 }
 
@@ -43,7 +43,7 @@ impl Cohort {
         self.profile.down.is_none()
     }
 
-    pub(in crate::controller) fn into_reports(self) -> Vec<(Name, SamplerReport)> {
+    pub(crate) fn into_reports(self) -> Vec<(Name, SamplerReport)> {
         let profile = Arc::new(self.profile);
         let report = |daemon: &Name| SamplerReport {
             stem: self.stems.get(daemon).unwrap_or(daemon).clone(),

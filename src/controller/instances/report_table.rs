@@ -13,12 +13,12 @@ use crate::controller::instances::bulletin::{Bulletin, Cohort};
 use crate::util::{MonoTime, Name};
 
 /// The shortest time between two publications. Thousands of reports change when a cluster starts.
-pub(in crate::controller) const PUBLISH_INTERVAL: Duration = Duration::from_secs(1);
+pub(crate) const PUBLISH_INTERVAL: Duration = Duration::from_secs(1);
 /// Limits the size of one write for names that do not fold into a hostlist.
 const MAX_DAEMONS_PER_COHORT: usize = 2_048;
 
 #[derive(Debug, Default)]
-pub(in crate::controller) struct ReportTable {
+pub(crate) struct ReportTable {
     own: BTreeMap<Name, SamplerReport>,
     /// The reports of other instances. One also stands in for an own daemon until that has responded.
     remote: BTreeMap<Name, SamplerReport>,
@@ -42,20 +42,20 @@ struct Kind {
 }
 
 impl ReportTable {
-    pub(in crate::controller) fn get(&self, daemon: &Name) -> Option<&SamplerReport> {
+    pub(crate) fn get(&self, daemon: &Name) -> Option<&SamplerReport> {
         self.own.get(daemon).or_else(|| self.remote.get(daemon))
     }
 
-    pub(in crate::controller) fn lists(&self) -> &MetricLists {
+    pub(crate) fn lists(&self) -> &MetricLists {
         &self.lists
     }
 
-    pub(in crate::controller) fn take_changed_lists(&mut self) -> bool {
+    pub(crate) fn take_changed_lists(&mut self) -> bool {
         self.lists.take_changed()
     }
 
     /// Returns the shape of a set whose sampler is up.
-    pub(in crate::controller) fn shape_of(&self, schema: &str, set: &str) -> Option<Shape> {
+    pub(crate) fn shape_of(&self, schema: &str, set: &str) -> Option<Shape> {
         let remote = self.remote.iter().filter(|(daemon, _)| !self.own.contains_key(*daemon));
         self.lists.shape_of(schema, set, self.own.iter().chain(remote).map(|(_, report)| report))
     }
@@ -66,7 +66,7 @@ impl ReportTable {
     }
 
     /// Stores the report of a daemon of this maestro instance. Returns whether it has changed.
-    pub(in crate::controller) fn set_own(&mut self, daemon: &Name, mut report: SamplerReport) -> bool {
+    pub(crate) fn set_own(&mut self, daemon: &Name, mut report: SamplerReport) -> bool {
         if self.own.get(daemon) == Some(&report) {
             return false;
         }
@@ -91,7 +91,7 @@ impl ReportTable {
     }
 
     /// Stores the report that another maestro instance has published. Returns whether it has changed.
-    pub(in crate::controller) fn set_remote(&mut self, daemon: &Name, report: SamplerReport) -> bool {
+    pub(crate) fn set_remote(&mut self, daemon: &Name, report: SamplerReport) -> bool {
         let before = self.remote.insert(daemon.clone(), report.clone());
         let has_changed = before != Some(report);
         if has_changed && !self.own.contains_key(daemon) {
@@ -101,7 +101,7 @@ impl ReportTable {
     }
 
     /// Stops publishing a daemon. Its last report stands until another maestro instance has published one.
-    pub(in crate::controller) fn release(&mut self, daemon: &Name) {
+    pub(crate) fn release(&mut self, daemon: &Name) {
         if let Some(report) = self.remove_own(daemon) {
             self.remote.entry(daemon.clone()).or_insert_with(|| report.clone());
             self.reindex(daemon, Some(&report));
@@ -119,12 +119,12 @@ impl ReportTable {
         Some(report)
     }
 
-    pub(in crate::controller) fn forget(&mut self, daemon: &Name) {
+    pub(crate) fn forget(&mut self, daemon: &Name) {
         let before = self.remove_own(daemon).or(self.remote.remove(daemon));
         self.reindex(daemon, before.as_ref());
     }
 
-    pub(in crate::controller) fn retain_remote(&mut self, is_configured: impl Fn(&Name) -> bool) {
+    pub(crate) fn retain_remote(&mut self, is_configured: impl Fn(&Name) -> bool) {
         let removed: Vec<_> = self.remote.extract_if(.., |daemon, _| !is_configured(daemon)).collect();
         for (daemon, before) in removed {
             if !self.own.contains_key(&daemon) {
@@ -134,7 +134,7 @@ impl ReportTable {
     }
 
     /// Returns the profiles of the daemons that are up. A profile may occur more than once.
-    pub(in crate::controller) fn profiles(&self) -> impl Iterator<Item = &Profile> {
+    pub(crate) fn profiles(&self) -> impl Iterator<Item = &Profile> {
         let mut seen = HashSet::new();
         let all = self.kinds.keys().chain(self.remote.values().map(|report| &report.profile));
         all.filter(move |profile| profile.down.is_none() && seen.insert(Arc::as_ptr(profile))).map(Arc::as_ref)
@@ -142,23 +142,23 @@ impl ReportTable {
 
     /// Makes the next publication complete, because the earlier ones may have expired with the etcd lease. If the
     /// lease has survived, etcd still holds the kinds that have ended meanwhile, so these are withdrawn.
-    pub(in crate::controller) fn republish(&mut self) {
+    pub(crate) fn republish(&mut self) {
         self.changed.extend(self.kinds.values().map(|kind| kind.id));
         self.changed.extend(self.published.keys().copied());
     }
 
     /// Drops the changes without publishing them.
-    pub(in crate::controller) fn discard_changes(&mut self) {
+    pub(crate) fn discard_changes(&mut self) {
         self.changed.clear();
     }
 
-    pub(in crate::controller) fn next_deadline(&self) -> Option<MonoTime> {
+    pub(crate) fn next_deadline(&self) -> Option<MonoTime> {
         (!self.changed.is_empty()).then_some(self.next_publication)
     }
 
     /// Returns the changes that are due to be published.
     #[must_use]
-    pub(in crate::controller) fn poll(&mut self, now: MonoTime) -> Vec<Bulletin> {
+    pub(crate) fn poll(&mut self, now: MonoTime) -> Vec<Bulletin> {
         let mut bulletins = Vec::new();
         if self.next_deadline().is_none_or(|deadline| now < deadline) {
             return bulletins;

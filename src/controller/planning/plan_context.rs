@@ -16,15 +16,15 @@ const MAX_HANDOVER_BLOCK: Duration = Duration::from_secs(60);
 
 /// What planners read from other components. The fields are described at [`PlanContext`].
 #[derive(Clone, Copy)]
-pub(in crate::controller) struct PlanInputs<'a> {
-    pub(in crate::controller) replaced: &'a BTreeSet<Name>,
-    pub(in crate::controller) checkpoint: &'a Checkpoint,
-    pub(in crate::controller) disconnections: &'a BTreeMap<Name, Disconnection>,
-    pub(in crate::controller) producer_limits: &'a BTreeMap<Name, u32>,
+pub(crate) struct PlanInputs<'a> {
+    pub(crate) replaced: &'a BTreeSet<Name>,
+    pub(crate) checkpoint: &'a Checkpoint,
+    pub(crate) disconnections: &'a BTreeMap<Name, Disconnection>,
+    pub(crate) producer_limits: &'a BTreeMap<Name, u32>,
 }
 
 /// Returns the input of a group's planner, or `None` if the group does not exist.
-pub(in crate::controller) fn for_group<'a>(
+pub(crate) fn for_group<'a>(
     state: &'a ClusterState,
     inputs: PlanInputs<'a>,
     name: &'a Name,
@@ -53,13 +53,13 @@ pub(in crate::controller) fn for_group<'a>(
 }
 
 /// Returns the groups that collect from a group, and those from which it collects.
-pub(in crate::controller) fn neighbors(state: &ClusterState, group: &Name) -> BTreeSet<Name> {
+pub(crate) fn neighbors(state: &ClusterState, group: &Name) -> BTreeSet<Name> {
     state.downstream_groups(group).chain(state.upstream_groups(group)).cloned().collect()
 }
 
 /// Returns the groups whose plans depend on a daemon's [`SourceView`](crate::controller::SourceView): those that wait for its
 /// services, and those that weigh its sets.
-pub(in crate::controller) fn groups_depending_on<'a>(
+pub(crate) fn groups_depending_on<'a>(
     state: &'a ClusterState,
     daemon: &Name,
 ) -> impl Iterator<Item = &'a Name> + use<'a> {

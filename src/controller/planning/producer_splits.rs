@@ -31,7 +31,7 @@ type SchemasBySet = BTreeMap<String, String>;
 type Shares = BTreeMap<usize, SchemasBySet>;
 
 #[derive(Debug, Default)]
-pub(in crate::controller) struct ProducerSplits {
+pub(crate) struct ProducerSplits {
     /// The shares (subsets of its sets) of each split producer, by group and producer.
     groups: BTreeMap<Name, BTreeMap<Name, Shares>>,
     /// The groups in which sets or weights have changed since the last search for heavy samplers.
@@ -43,7 +43,7 @@ pub(in crate::controller) struct ProducerSplits {
 impl ProducerSplits {
     /// Replaces the split producers of `cluster` by their shares. A producer that is still running stays beside its
     /// shares until they have taken over.
-    pub(in crate::controller) fn apply(&self, state: &ClusterState, cluster: &mut Arc<Cluster>) {
+    pub(crate) fn apply(&self, state: &ClusterState, cluster: &mut Arc<Cluster>) {
         for (name, splits) in self.groups.iter().filter(|(_, splits)| !splits.is_empty()) {
             let Some(group) = Arc::make_mut(cluster).groups.get_mut(name) else { continue };
             for (producer, shares) in splits {
@@ -61,7 +61,7 @@ impl ProducerSplits {
 
     /// Returns whether the shares of a producer have taken over, so that the cluster in effect must be rebuilt without
     /// it.
-    pub(in crate::controller) fn has_finished_split(&self, state: &ClusterState) -> bool {
+    pub(crate) fn has_finished_split(&self, state: &ClusterState) -> bool {
         self.groups.iter().any(|(name, splits)| {
             let Some(group) = state.group(name) else { return false };
             splits.keys().any(|producer| group.producers.contains_key(producer) && !state.is_running(name, producer))
@@ -70,7 +70,7 @@ impl ProducerSplits {
 
     /// Forgets the splits of groups and producers that a new configuration does not have. A renamed group keeps its
     /// splits. `state` still has the previous configuration.
-    pub(in crate::controller) fn retain_configured(&mut self, state: &ClusterState, configured: &Cluster) {
+    pub(crate) fn retain_configured(&mut self, state: &ClusterState, configured: &Cluster) {
         for (previous_name, mut splits) in std::mem::take(&mut self.groups) {
             if let Some(name) = successor(configured, state.members(&previous_name))
                 && let Some(group) = configured.groups.get(name)
@@ -83,13 +83,13 @@ impl ProducerSplits {
     }
 
     /// Marks all groups to be searched for heavy samplers at their next plan.
-    pub(in crate::controller) fn on_configured(&mut self, state: &ClusterState) {
+    pub(crate) fn on_configured(&mut self, state: &ClusterState) {
         self.reweighed_groups = state.planners.keys().cloned().collect();
         self.kept_whole.retain(|group, _| state.planners.contains_key(group));
     }
 
     /// Returns the finding that a group is out of balance, because its heavy samplers stay whole.
-    pub(in crate::controller) fn finding(&self, context: PlanContext<'_>) -> Option<Finding> {
+    pub(crate) fn finding(&self, context: PlanContext<'_>) -> Option<Finding> {
         let samplers =
             self.kept_whole.get(context.name).filter(|samplers| context.is_weighed && !samplers.is_empty())?;
         let group = context.name.clone();
@@ -97,17 +97,17 @@ impl ProducerSplits {
         Some(finding.with_objects(samplers.clone()))
     }
 
-    pub(in crate::controller) fn has_any(&self, group: &Name) -> bool {
+    pub(crate) fn has_any(&self, group: &Name) -> bool {
         self.groups.get(group).is_some_and(|splits| !splits.is_empty())
     }
 
-    pub(in crate::controller) fn on_weights_changed(&mut self, group: &Name) {
+    pub(crate) fn on_weights_changed(&mut self, group: &Name) {
         self.reweighed_groups.insert(group.clone());
     }
 
     /// Updates the splits of a group that is about to be planned. Returns whether they have changed.
     #[must_use]
-    pub(in crate::controller) fn update(&mut self, context: PlanContext<'_>, planner: &GroupPlanner) -> bool {
+    pub(crate) fn update(&mut self, context: PlanContext<'_>, planner: &GroupPlanner) -> bool {
         if !context.is_weighed || !planner.is_ready(context) {
             return false;
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tracing::debug;
 
-pub(in crate::controller) use self::delay_queue::{DelayQueue, Reason};
+pub(crate) use self::delay_queue::{DelayQueue, Reason};
 use crate::controller::group::GroupPlanner;
 use crate::controller::state::ClusterState;
 use crate::util::Name;
@@ -27,7 +27,7 @@ const MAX_REST: Duration = Duration::from_secs(5);
 const MIN_RECONCILE_DELAY: Duration = Duration::from_millis(1);
 
 #[derive(Debug, Default)]
-pub(in crate::controller) struct Scheduler {
+pub(crate) struct Scheduler {
     /// The groups that do not wait for `resting_until`.
     urgent_groups: DelayQueue,
     groups: DelayQueue,
@@ -46,19 +46,13 @@ struct LastPlan {
 }
 
 impl Scheduler {
-    pub(in crate::controller) fn next_deadline(&self) -> Option<MonoTime> {
+    pub(crate) fn next_deadline(&self) -> Option<MonoTime> {
         let routine = self.groups.next_deadline().map(|deadline| deadline.max(self.resting_until));
         earlier(earlier(self.urgent_groups.next_deadline(), routine), self.daemons.next_deadline())
     }
 
     /// Queues a group for planning without delay. Groups of other maestro instances are ignored.
-    pub(in crate::controller) fn plan_now(
-        &mut self,
-        state: &ClusterState,
-        group: &Name,
-        reason: impl Into<Reason>,
-        now: MonoTime,
-    ) {
+    pub(crate) fn plan_now(&mut self, state: &ClusterState, group: &Name, reason: impl Into<Reason>, now: MonoTime) {
         if state.planners.contains_key(group) {
             self.urgent_groups.schedule(group, now, reason);
         }
@@ -66,7 +60,7 @@ impl Scheduler {
 
     /// Queues the group of an aggregator without delay. A failover must not wait, and an aggregator that returns must
     /// not lose the producers that it still collects.
-    pub(in crate::controller) fn plan_group_now(
+    pub(crate) fn plan_group_now(
         &mut self,
         state: &ClusterState,
         aggregator: &Name,
@@ -79,7 +73,7 @@ impl Scheduler {
     }
 
     /// Queues the groups that collect from a daemon, without delay.
-    pub(in crate::controller) fn plan_downstream_now(
+    pub(crate) fn plan_downstream_now(
         &mut self,
         state: &ClusterState,
         daemon: &Name,
@@ -92,20 +86,14 @@ impl Scheduler {
     }
 
     /// Queues a group for the earliest time that its rate limit allows. Groups of other maestro instances are ignored.
-    pub(in crate::controller) fn plan_soon(
-        &mut self,
-        state: &ClusterState,
-        group: &Name,
-        reason: impl Into<Reason>,
-        now: MonoTime,
-    ) {
+    pub(crate) fn plan_soon(&mut self, state: &ClusterState, group: &Name, reason: impl Into<Reason>, now: MonoTime) {
         let Some(planner) = state.planners.get(group) else { return };
         let allowed_at = self.last_plans.get(group).map_or(now, |last| last.at + plan_interval(state, group, planner));
         self.groups.schedule(group, allowed_at.max(now), reason);
     }
 
     /// Removes and returns all groups that are due, in the order of their deadlines.
-    pub(in crate::controller) fn take_due_groups(&mut self, now: MonoTime) -> Vec<Name> {
+    pub(crate) fn take_due_groups(&mut self, now: MonoTime) -> Vec<Name> {
         let is_resting = now < self.resting_until;
         let mut due = Vec::new();
         if !is_resting {
@@ -121,14 +109,14 @@ impl Scheduler {
     }
 
     /// Starts the rest that follows a step with plans. An urgent plan during a rest extends it.
-    pub(in crate::controller) fn on_step_ended(&mut self, now: MonoTime) {
+    pub(crate) fn on_step_ended(&mut self, now: MonoTime) {
         if let Some(since) = self.planning_since.take() {
             self.resting_until = (self.resting_until.max(now) + (now - since) * REST_FACTOR).min(now + MAX_REST);
         }
     }
 
     /// Records that a group has been planned. The planner's own deadline replaces any other.
-    pub(in crate::controller) fn on_planned(&mut self, group: &Name, requeue_at: Option<MonoTime>, now: MonoTime) {
+    pub(crate) fn on_planned(&mut self, group: &Name, requeue_at: Option<MonoTime>, now: MonoTime) {
         // A plan just before a deadline must not postpone it. The gap between two ticks can be shorter than the limit.
         let pending = self.last_plans.get(group).and_then(|last| last.requeued_for).filter(|time| now < *time);
         let earliest = pending.into_iter().fold(now + MIN_PLAN_INTERVAL, MonoTime::min);
@@ -142,7 +130,7 @@ impl Scheduler {
     }
 
     /// Forgets the groups and daemons that this maestro instance no longer manages.
-    pub(in crate::controller) fn retain(&mut self, state: &ClusterState) {
+    pub(crate) fn retain(&mut self, state: &ClusterState) {
         self.last_plans.retain(|group, _| state.planners.contains_key(group));
         self.urgent_groups.retain(|group| state.planners.contains_key(group));
         self.groups.retain(|group| state.planners.contains_key(group));
@@ -150,22 +138,22 @@ impl Scheduler {
     }
 
     /// Queues a daemon for `deadline`, unless it is already queued for an earlier time.
-    pub(in crate::controller) fn reconcile_by(&mut self, daemon: &Name, deadline: MonoTime, reason: impl Into<Reason>) {
+    pub(crate) fn reconcile_by(&mut self, daemon: &Name, deadline: MonoTime, reason: impl Into<Reason>) {
         self.daemons.schedule(daemon, deadline, reason);
     }
 
     /// Queues a daemon ahead of all routine work, because data is lost until it gets its commands.
-    pub(in crate::controller) fn reconcile_first(&mut self, daemon: &Name, reason: impl Into<Reason>) {
+    pub(crate) fn reconcile_first(&mut self, daemon: &Name, reason: impl Into<Reason>) {
         self.daemons.schedule(daemon, MonoTime::ORIGIN, reason);
     }
 
     /// Removes and returns the daemon that has been due for the longest time.
-    pub(in crate::controller) fn pop_due_daemon(&mut self, now: MonoTime) -> Option<(Name, Reason)> {
+    pub(crate) fn pop_due_daemon(&mut self, now: MonoTime) -> Option<(Name, Reason)> {
         self.daemons.pop_due(now)
     }
 
     /// Records that a daemon has been reconciled. The reconciler's own deadline replaces any other.
-    pub(in crate::controller) fn on_reconciled(&mut self, daemon: &Name, requeue_at: Option<MonoTime>, now: MonoTime) {
+    pub(crate) fn on_reconciled(&mut self, daemon: &Name, requeue_at: Option<MonoTime>, now: MonoTime) {
         self.daemons.remove(daemon);
         if let Some(deadline) = requeue_at {
             self.daemons.schedule(daemon, deadline.max(now + MIN_RECONCILE_DELAY), "its deadline has passed");

@@ -16,7 +16,7 @@ use crate::util::{Name, NameSet, Now};
 
 /// Returns the current reception of an aggregator of this maestro instance. `partly_connected` comes from the planner
 /// of its group. An aggregator that `has_timed_out` may have got connections since its last report.
-pub(in crate::controller) fn reception_of(
+pub(crate) fn reception_of(
     state: &ClusterState,
     aggregator: &Name,
     partly_connected: &[&Producer],
@@ -38,11 +38,7 @@ pub(in crate::controller) fn reception_of(
 }
 
 /// Returns the daemons of this maestro instance that are affected by what an aggregator has published since `before`.
-pub(in crate::controller) fn affected_daemons<'a>(
-    state: &'a ClusterState,
-    aggregator: &Name,
-    before: &'a Reception,
-) -> Vec<&'a Name> {
+pub(crate) fn affected_daemons<'a>(state: &'a ClusterState, aggregator: &Name, before: &'a Reception) -> Vec<&'a Name> {
     let Some(source) = state.daemons.of(aggregator).map(|view| &view.source) else { return Vec::new() };
     let mut affected: Vec<&Name> =
         source.disconnected_advertisers.difference(&before.disconnected_advertisers).collect();
@@ -57,7 +53,7 @@ pub(in crate::controller) fn affected_daemons<'a>(
 
 /// Returns the endpoints of the removed aggregators that may still be collecting a daemon. Stopping its advertisers to
 /// them would close their connections before the handover.
-pub(in crate::controller) fn endpoints_of_leaving_aggregators(state: &ClusterState, daemon: &Name) -> BTreeSet<String> {
+pub(crate) fn endpoints_of_leaving_aggregators(state: &ClusterState, daemon: &Name) -> BTreeSet<String> {
     if state.daemons.get(daemon).is_none_or(|daemon| daemon.to_prune().advertisers.is_empty()) {
         return BTreeSet::new();
     }
@@ -71,7 +67,7 @@ pub(in crate::controller) fn endpoints_of_leaving_aggregators(state: &ClusterSta
 }
 
 /// Returns the aggregators that cannot accept a daemon's advertisement, because only one of the two runs LDMS 4.4.
-pub(in crate::controller) fn incompatible_aggregators(state: &ClusterState, daemon: &Name) -> NameSet {
+pub(crate) fn incompatible_aggregators(state: &ClusterState, daemon: &Name) -> NameSet {
     let Some(view) = state.daemons.up(daemon) else { return NameSet::default() };
     let differs = |aggregator: &&Name| {
         state.daemons.up(aggregator).is_some_and(|other| other.source.listens_as_v44 == Some(!view.is_v44))
@@ -81,7 +77,7 @@ pub(in crate::controller) fn incompatible_aggregators(state: &ClusterState, daem
 
 /// Returns the aggregators to which a daemon has advertised itself, and which could have a connection to it
 /// but have none.
-pub(in crate::controller) fn aggregators_not_connected_to(state: &ClusterState, daemon: &Name) -> BTreeSet<Name> {
+pub(crate) fn aggregators_not_connected_to(state: &ClusterState, daemon: &Name) -> BTreeSet<Name> {
     let aggregators = state.site.relations.advertises_to(daemon).flat_map(|group| state.members(group));
     let incompatible = incompatible_aggregators(state, daemon);
     aggregators
@@ -94,7 +90,7 @@ pub(in crate::controller) fn aggregators_not_connected_to(state: &ClusterState, 
 }
 
 /// Returns whether a daemon's advertisers would be judged by late reports, of this instance or of its aggregators'.
-pub(in crate::controller) fn is_lagging(state: &ClusterState, daemon: &Name) -> bool {
+pub(crate) fn is_lagging(state: &ClusterState, daemon: &Name) -> bool {
     let mut aggregators = state.site.advertised_to(daemon).filter_map(|aggregator| state.daemons.of(aggregator));
     state.is_overloaded || aggregators.any(|view| view.source.is_lagging)
 }

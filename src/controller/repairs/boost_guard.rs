@@ -18,7 +18,7 @@ use crate::util::{MonoTime, Name};
 const POLL_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Holds the changes of `daemon` that unload the plugins of boosted sets.
-pub(in crate::controller) fn filter(state: &ClusterState, daemon: &Name, changes: &mut GatedChanges, now: MonoTime) {
+pub(crate) fn filter(state: &ClusterState, daemon: &Name, changes: &mut GatedChanges, now: MonoTime) {
     if !changes.due().any(|change| change.sends(Verb::Term)) {
         return;
     }

@@ -31,7 +31,7 @@ const MIN_DEAD_TIME: Duration = Duration::from_secs(10);
 
 /// Tracks the connections that may be dead, and decides which of them to restart.
 #[derive(Debug, Default)]
-pub(in crate::controller) struct ConnectionRepair {
+pub(crate) struct ConnectionRepair {
     /// The connections that may be dead, each with the time at which the daemon at one of its ends responded again.
     suspects: BTreeMap<Connection, MonoTime>,
     last_probe_at: MonoTime,
@@ -48,7 +48,7 @@ struct RestartBackoff {
 
 /// A decision of [`ConnectionRepair`].
 #[derive(Debug, PartialEq)]
-pub(in crate::controller) enum Repair {
+pub(crate) enum Repair {
     /// Discard the fetches observed so far, so that only later ones decide whether the connection is dead.
     ResetFlow(Connection),
     /// Query an aggregator for the newest samples of some producers.
@@ -68,12 +68,7 @@ pub(in crate::controller) enum Repair {
 impl ConnectionRepair {
     /// Starts probing the connections to and from a daemon that responds again.
     #[must_use]
-    pub(in crate::controller) fn on_daemon_back(
-        &mut self,
-        state: &ClusterState,
-        daemon: &Name,
-        now: MonoTime,
-    ) -> Vec<Repair> {
+    pub(crate) fn on_daemon_back(&mut self, state: &ClusterState, daemon: &Name, now: MonoTime) -> Vec<Repair> {
         let mut connections = state.connections_to(daemon);
         // Even an aggregator that has been replaced gets its producers back at once if another one fails.
         if let Some(reconciler) = state.daemons.get(daemon) {
@@ -99,7 +94,7 @@ impl ConnectionRepair {
     /// names.
     /// Each restart loses samples of the producer's other sets, so the attempts back off.
     #[must_use]
-    pub(in crate::controller) fn on_stuck_sets(
+    pub(crate) fn on_stuck_sets(
         &mut self,
         state: &ClusterState,
         connections: BTreeSet<Connection>,
@@ -134,7 +129,7 @@ impl ConnectionRepair {
 
     /// Restarts the suspect connections that have proved dead, and probes those that are still undecided.
     #[must_use]
-    pub(in crate::controller) fn poll(&mut self, state: &ClusterState, now: MonoTime) -> Vec<Repair> {
+    pub(crate) fn poll(&mut self, state: &ClusterState, now: MonoTime) -> Vec<Repair> {
         if self.next_deadline().is_none_or(|deadline| now < deadline) {
             return Vec::new();
         }
@@ -163,22 +158,18 @@ impl ConnectionRepair {
         reconnects.chain(probes).collect()
     }
 
-    pub(in crate::controller) fn retain(&mut self, state: &ClusterState) {
+    pub(crate) fn retain(&mut self, state: &ClusterState) {
         self.suspects.retain(|connection, _| state.producer_of(connection).is_some());
         self.retries.retain(|connection, _| state.producer_of(connection).is_some());
     }
 
-    pub(in crate::controller) fn next_deadline(&self) -> Option<MonoTime> {
+    pub(crate) fn next_deadline(&self) -> Option<MonoTime> {
         if self.suspects.is_empty() { None } else { Some(self.last_probe_at + DEAD_CONNECTION_PROBE_INTERVAL) }
     }
 }
 
 /// Returns the connections of an aggregator that deliver nothing, although nothing is known to be wrong with either end.
-pub(in crate::controller) fn dead_connections(
-    state: &ClusterState,
-    aggregator: &Name,
-    now: MonoTime,
-) -> BTreeSet<Connection> {
+pub(crate) fn dead_connections(state: &ClusterState, aggregator: &Name, now: MonoTime) -> BTreeSet<Connection> {
     let is_working = |daemon: &Name| {
         state.daemons.may_be_up(daemon)
             && !state.daemons.contact(daemon).has_timed_out()
@@ -193,7 +184,7 @@ pub(in crate::controller) fn dead_connections(
 }
 
 /// Returns when a survey can show whether other sets arrive from a responding daemon whose fetch hangs.
-pub(in crate::controller) fn next_survey_at(state: &ClusterState, aggregator: &Name) -> Option<MonoTime> {
+pub(crate) fn next_survey_at(state: &ClusterState, aggregator: &Name) -> Option<MonoTime> {
     let responds = |producer: &Name| {
         let source = state.producer_of(&Connection::new(aggregator, producer)).map(|producer| &producer.daemon);
         source
@@ -207,7 +198,7 @@ pub(in crate::controller) fn next_survey_at(state: &ClusterState, aggregator: &N
 
 /// Returns whether changes close a connection that is stuck, or leads to a `replaced` aggregator, and may do so late. On
 /// a slow aggregator, each such order would otherwise expire behind another request.
-pub(in crate::controller) fn may_be_late(
+pub(crate) fn may_be_late(
     state: &ClusterState,
     replaced: &BTreeSet<Name>,
     aggregator: &Name,

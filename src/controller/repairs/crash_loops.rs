@@ -42,7 +42,7 @@ const MAX_BACKOFF_OF_LAST_MEMBER: Duration = Duration::from_secs(10);
 const CRASHES_AT_FETCH: u32 = 3;
 
 #[derive(Debug, Default)]
-pub(in crate::controller) struct CrashLoops {
+pub(crate) struct CrashLoops {
     histories: BTreeMap<Name, CrashHistory>,
     searches: BTreeMap<Name, PolicySearch>,
     /// The daemons that are in backoff, and when each backoff ends.
@@ -71,7 +71,7 @@ impl CrashHistory {
 }
 
 impl CrashLoops {
-    pub(in crate::controller) fn on_changes_sent(&mut self, daemon: &Name, changes: &[Change], now: MonoTime) {
+    pub(crate) fn on_changes_sent(&mut self, daemon: &Name, changes: &[Change], now: MonoTime) {
         let Some(last_step) = changes.last().and_then(|change| change.steps.last()) else { return };
         let history = self.histories.entry(daemon.clone()).or_default();
         let first_command_at = *history.first_command_at.get_or_insert(now);
@@ -89,7 +89,7 @@ impl CrashLoops {
     }
 
     /// Records that a daemon has been down since `since`. Must precede the same news for its reconciler.
-    pub(in crate::controller) fn on_down(&mut self, state: &ClusterState, daemon: &Name, since: MonoTime, now: Now) {
+    pub(crate) fn on_down(&mut self, state: &ClusterState, daemon: &Name, since: MonoTime, now: Now) {
         self.backoff_until.remove(daemon);
         // A store that needed no command from this maestro shows which policies work, too.
         if state.site.group_of(daemon).is_some_and(|group| !group.stores.is_empty()) {
@@ -102,7 +102,7 @@ impl CrashLoops {
 
     /// Records that a daemon responds again. Returns a warning if the daemon must keep counting as down for a while.
     #[must_use]
-    pub(in crate::controller) fn on_up(
+    pub(crate) fn on_up(
         &mut self,
         state: &ClusterState,
         daemon: &Name,
@@ -179,7 +179,7 @@ impl CrashLoops {
     }
 
     /// Returns the storage policies of a daemon that are withheld or on trial, and when to ask again.
-    pub(in crate::controller) fn suspected_policies(
+    pub(crate) fn suspected_policies(
         &mut self,
         state: &ClusterState,
         daemon: &Name,
@@ -197,7 +197,7 @@ impl CrashLoops {
     }
 
     /// Shortens the backoffs in the group of an aggregator that has gone down, if no other member is up.
-    pub(in crate::controller) fn on_member_lost(&mut self, state: &ClusterState, aggregator: &Name, now: MonoTime) {
+    pub(crate) fn on_member_lost(&mut self, state: &ClusterState, aggregator: &Name, now: MonoTime) {
         let Some(group) = state.site.group_of(aggregator) else { return };
         if !state.is_last_of_group(aggregator) {
             return;
@@ -212,7 +212,7 @@ impl CrashLoops {
     /// Ends all searches, and all backoffs at the next poll, because the new configuration may have fixed the cause.
     /// Returns the daemons that may get policies back.
     #[must_use]
-    pub(in crate::controller) fn on_configured(&mut self, now: MonoTime) -> Vec<Name> {
+    pub(crate) fn on_configured(&mut self, now: MonoTime) -> Vec<Name> {
         for history in self.histories.values_mut() {
             history.reset_counts();
             history.first_suspects.on_configured();
@@ -224,13 +224,13 @@ impl CrashLoops {
         self.searches.keys().cloned().collect()
     }
 
-    pub(in crate::controller) fn forget(&mut self, daemon: &Name) {
+    pub(crate) fn forget(&mut self, daemon: &Name) {
         self.histories.remove(daemon);
         self.searches.remove(daemon);
         self.backoff_until.remove(daemon);
     }
 
-    pub(in crate::controller) fn retain(&mut self, state: &ClusterState) {
+    pub(crate) fn retain(&mut self, state: &ClusterState) {
         self.histories.retain(|daemon, _| state.daemons.manages(daemon));
         self.searches.retain(|daemon, _| state.daemons.manages(daemon));
         self.backoff_until.retain(|daemon, _| state.daemons.manages(daemon));
@@ -238,11 +238,11 @@ impl CrashLoops {
 
     /// Returns the daemons whose backoff has ended, and which are to be connected again.
     #[must_use]
-    pub(in crate::controller) fn poll(&mut self, now: MonoTime) -> Vec<Name> {
+    pub(crate) fn poll(&mut self, now: MonoTime) -> Vec<Name> {
         self.backoff_until.extract_if(.., |_, until| *until <= now).map(|(daemon, _)| daemon).collect()
     }
 
-    pub(in crate::controller) fn next_deadline(&self) -> Option<MonoTime> {
+    pub(crate) fn next_deadline(&self) -> Option<MonoTime> {
         self.backoff_until.values().min().copied()
     }
 }

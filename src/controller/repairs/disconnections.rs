@@ -22,11 +22,11 @@ const DELETION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The daemons from which all aggregators must currently stay disconnected.
 #[derive(Debug, Default)]
-pub(in crate::controller) struct Disconnections(BTreeMap<Name, Disconnection>);
+pub(crate) struct Disconnections(BTreeMap<Name, Disconnection>);
 
 /// A step in the disconnection of a daemon, to which the planners and reconcilers must react.
 #[derive(Debug, PartialEq, Eq)]
-pub(in crate::controller) enum Transition {
+pub(crate) enum Transition {
     /// The downstream aggregators must disconnect from this daemon.
     Started(Name),
     /// All connections to `daemon` have closed, so the `waiting` daemons may delete their sets.
@@ -36,11 +36,11 @@ pub(in crate::controller) enum Transition {
 }
 
 impl Disconnections {
-    pub(in crate::controller) fn all(&self) -> &BTreeMap<Name, Disconnection> {
+    pub(crate) fn all(&self) -> &BTreeMap<Name, Disconnection> {
         &self.0
     }
 
-    pub(in crate::controller) fn on_changes_sent(&mut self, daemon: &Name, changes: &[Change]) {
+    pub(crate) fn on_changes_sent(&mut self, daemon: &Name, changes: &[Change]) {
         if !changes.iter().any(Change::deletes_sets) {
             return;
         }
@@ -54,7 +54,7 @@ impl Disconnections {
 
     /// Keeps all aggregators disconnected from `daemon` until the `waiting` daemon has applied its changes.
     #[must_use]
-    pub(in crate::controller) fn disconnect(
+    pub(crate) fn disconnect(
         &mut self,
         daemon: &Name,
         waiting: Option<(&Name, Deletion)>,
@@ -73,7 +73,7 @@ impl Disconnections {
     }
 
     /// Ends the wait for a daemon that has applied its deletions.
-    pub(in crate::controller) fn on_observed(&mut self, daemon: &Name, outcome: &ObserveOutcome) {
+    pub(crate) fn on_observed(&mut self, daemon: &Name, outcome: &ObserveOutcome) {
         if outcome.order_completed {
             let has_sent =
                 |disconnection: &&mut Disconnection| disconnection.waiting.get(daemon) == Some(&Deletion::Sent);
@@ -89,7 +89,7 @@ impl Disconnections {
 
     /// Advances the disconnections.
     #[must_use]
-    pub(in crate::controller) fn poll(&mut self, state: &ClusterState, now: MonoTime) -> Vec<Transition> {
+    pub(crate) fn poll(&mut self, state: &ClusterState, now: MonoTime) -> Vec<Transition> {
         let mut transitions = Vec::new();
         self.0.retain(|daemon, disconnection| {
             if !disconnection.is_complete && (is_disconnected(state, daemon) || now >= disconnection.until) {
@@ -108,11 +108,11 @@ impl Disconnections {
         transitions
     }
 
-    pub(in crate::controller) fn retain(&mut self, state: &ClusterState) {
+    pub(crate) fn retain(&mut self, state: &ClusterState) {
         self.0.retain(|daemon, _| state.site.cluster.daemons.contains_key(daemon));
     }
 
-    pub(in crate::controller) fn next_deadline(&self) -> Option<MonoTime> {
+    pub(crate) fn next_deadline(&self) -> Option<MonoTime> {
         self.0.values().map(|disconnection| disconnection.until).min()
     }
 }

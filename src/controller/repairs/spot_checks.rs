@@ -14,7 +14,7 @@ const ROUND: Duration = Duration::from_secs(20);
 const MAX_SCANNED: usize = 5_000;
 
 /// Returns the delivering producers that have gone longest without a poll.
-pub(in crate::controller) fn producers_to_probe(state: &ClusterState, aggregator: &Name) -> Vec<Name> {
+pub(crate) fn producers_to_probe(state: &ClusterState, aggregator: &Name) -> Vec<Name> {
     let Some(daemon) = state.daemons.get(aggregator) else { return Vec::new() };
     let members = state.planners.keys().flat_map(|group| state.members(group));
     if members.filter_map(|name| state.daemons.get(name)).map(|each| each.copies().sets.len()).sum::<usize>() < MIN_SETS

@@ -17,14 +17,10 @@ use crate::controller::state::{ClusterState, Connection};
 use crate::util::Name;
 
 /// The time after which an aggregator that is seen to be connected has also subscribed.
-pub(in crate::controller) const SUBSCRIBE_DELAY: Duration = Duration::from_millis(500);
+pub(crate) const SUBSCRIBE_DELAY: Duration = Duration::from_millis(500);
 
 /// Returns the daemons whose command counters grow because an aggregator has just connected to these producers.
-pub(in crate::controller) fn subscribed_sources(
-    state: &ClusterState,
-    aggregator: &Name,
-    connected: &[Name],
-) -> Vec<Name> {
+pub(crate) fn subscribed_sources(state: &ClusterState, aggregator: &Name, connected: &[Name]) -> Vec<Name> {
     let Some(group) =
         state.site.group_of(aggregator).filter(|group| !connected.is_empty() && stream_count(state, group) > 0)
     else {
@@ -38,14 +34,14 @@ pub(in crate::controller) fn subscribed_sources(
 }
 
 /// Returns whether any aggregator subscribes to a daemon.
-pub(in crate::controller) fn has_subscribers(state: &ClusterState, source: &Name) -> bool {
+pub(crate) fn has_subscribers(state: &ClusterState, source: &Name) -> bool {
     let mut groups = state.site.relations.groups_above(source).filter_map(|group| state.group(group));
     groups.any(|group| !group.subscriptions.is_empty() || stream_count(state, group) > 0)
 }
 
 /// Returns how many commands subscriptions may have added to the counter of a daemon. Only aggregators that are
 /// connecting to the daemon, or have just connected, count.
-pub(in crate::controller) fn pending_subscription_commands(state: &ClusterState, source: &Name) -> u64 {
+pub(crate) fn pending_subscription_commands(state: &ClusterState, source: &Name) -> u64 {
     let just_connected = state.daemons.get(source).is_some_and(|daemon| daemon.is_counter_read_pending());
     let mut commands = 0;
     for (group, producer) in state.site.relations.collected_by(source) {
@@ -59,11 +55,7 @@ pub(in crate::controller) fn pending_subscription_commands(state: &ClusterState,
 
 /// Returns the connections that may have been made before the services of `source` were enabled: those of its
 /// aggregators, and its own to the producers that it had already `started`.
-pub(in crate::controller) fn connections_to_recheck(
-    state: &ClusterState,
-    source: &Name,
-    started: &[Name],
-) -> Vec<Connection> {
+pub(crate) fn connections_to_recheck(state: &ClusterState, source: &Name, started: &[Name]) -> Vec<Connection> {
     collectors(&state.site, source)
         .chain(started.iter().map(|producer| (source, producer)))
         .filter(|(aggregator, _)| state.site.group_of(aggregator).is_some_and(|group| !group.subscriptions.is_empty()))

@@ -21,7 +21,7 @@ use crate::util::{MonoTime, Name, Now};
 
 /// The daemon or group in which a problem ([`Finding`]) was found.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::controller) enum Location {
+pub(crate) enum Location {
     Daemon(Name),
     /// Unlike the other findings of an aggregator, these do not wait until its moves have ended.
     SuspectedPolicies(Name),
@@ -35,7 +35,7 @@ pub(in crate::controller) enum Location {
 }
 
 #[derive(Debug, Default)]
-pub(in crate::controller) struct Conditions {
+pub(crate) struct Conditions {
     findings: BTreeMap<Location, Vec<Entry>>,
     /// The totals of the reported findings of this maestro instance.
     own: Findings,
@@ -57,7 +57,7 @@ struct Entry {
 
 impl Conditions {
     /// Replaces all findings at a location. A finding that is new there counts from `since`.
-    pub(in crate::controller) fn replace(&mut self, location: Location, findings: Vec<Finding>, since: MonoTime) {
+    pub(crate) fn replace(&mut self, location: Location, findings: Vec<Finding>, since: MonoTime) {
         let is_cured = |id: &ConditionId| findings.iter().all(|finding| finding.id != *id);
         let ids = self.findings.get(&location).into_iter().flatten().map(|entry| &entry.finding.id);
         for condition in ids.filter(|id| is_cured(id)).filter_map(|id| self.log.get(id)) {
@@ -72,7 +72,7 @@ impl Conditions {
     }
 
     /// Adds or updates some findings at a location, and keeps the others.
-    pub(in crate::controller) fn add(&mut self, location: Location, findings: Vec<Finding>, since: MonoTime) {
+    pub(crate) fn add(&mut self, location: Location, findings: Vec<Finding>, since: MonoTime) {
         if findings.is_empty() {
             return;
         }
@@ -92,7 +92,7 @@ impl Conditions {
 
     /// Removes the finding that another program is configuring the daemon, which cannot be observed while the daemon is
     /// down, and the findings that its state is unknown. A slow plugin explains only a daemon that accepts connections.
-    pub(in crate::controller) fn on_daemon_down(&mut self, daemon: &Name, accepts_connections: bool) {
+    pub(crate) fn on_daemon_down(&mut self, daemon: &Name, accepts_connections: bool) {
         let has_ended = |id: &ConditionId| {
             matches!(id.code.meaning().detection, Detection::Attempt | Detection::Counters)
                 || (id.code == PluginConfigSlow::CODE && !accepts_connections)
@@ -100,18 +100,18 @@ impl Conditions {
         self.remove_if(&Location::Daemon(daemon.clone()), has_ended);
     }
 
-    pub(in crate::controller) fn on_daemon_up(&mut self, daemon: &Name) {
+    pub(crate) fn on_daemon_up(&mut self, daemon: &Name) {
         self.remove_if(&Location::Daemon(daemon.clone()), |id| id.code.meaning().detection == Detection::Attempt);
     }
 
     /// Records how some alerts have ended, for the next publication.
-    pub(in crate::controller) fn add_endings(&mut self, endings: Endings) {
+    pub(crate) fn add_endings(&mut self, endings: Endings) {
         self.endings.extend(endings);
     }
 
     /// Returns the events for the conditions that have started or ended since the last call.
     #[must_use]
-    pub(in crate::controller) fn log(&mut self, current: BTreeMap<ConditionId, Condition>) -> Vec<ClusterEvent> {
+    pub(crate) fn log(&mut self, current: BTreeMap<ConditionId, Condition>) -> Vec<ClusterEvent> {
         let mut events = self.log.update(current, &mut self.endings);
         // The condition of a drained sampler ends early, and its loss is counted later.
         events.extend(std::mem::take(&mut self.endings).into_values().filter(|ending| ending.gap.is_some()));
@@ -119,7 +119,7 @@ impl Conditions {
     }
 
     /// Removes the findings at the locations that this maestro instance no longer manages.
-    pub(in crate::controller) fn retain(&mut self, state: &ClusterState) {
+    pub(crate) fn retain(&mut self, state: &ClusterState) {
         let count = self.findings.len();
         self.findings.retain(|location, _| match location {
             Location::Daemon(daemon) => state.daemons.manages(daemon),
@@ -135,32 +135,32 @@ impl Conditions {
     }
 
     /// Replaces the findings of another maestro instance.
-    pub(in crate::controller) fn set_remote(&mut self, member: Name, findings: Findings) {
+    pub(crate) fn set_remote(&mut self, member: Name, findings: Findings) {
         self.remote.insert(member, findings);
         self.invalidate();
     }
 
     /// Returns the findings of this maestro instance, if they have changed since the last call.
-    pub(in crate::controller) fn take_changed(&mut self) -> Option<Findings> {
+    pub(crate) fn take_changed(&mut self) -> Option<Findings> {
         std::mem::take(&mut self.has_changed).then(|| self.own.clone())
     }
 
-    pub(in crate::controller) fn republish(&mut self) {
+    pub(crate) fn republish(&mut self) {
         self.has_changed = true;
     }
 
     /// Makes the next [`Self::poll`] publish the conditions.
-    pub(in crate::controller) fn invalidate(&mut self) {
+    pub(crate) fn invalidate(&mut self) {
         self.deadline = Some(MonoTime::ORIGIN);
     }
 
-    pub(in crate::controller) fn next_deadline(&self) -> Option<MonoTime> {
+    pub(crate) fn next_deadline(&self) -> Option<MonoTime> {
         self.deadline
     }
 
     /// Returns all current conditions, including `alerts`, or `None` if no publication is due.
     #[must_use]
-    pub(in crate::controller) fn poll<'a>(
+    pub(crate) fn poll<'a>(
         &mut self,
         state: &ClusterState,
         alerts: impl Iterator<Item = &'a MissingSets>,

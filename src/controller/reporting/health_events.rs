@@ -21,7 +21,7 @@ use crate::util::{MonoTime, Name};
 const NAME_SERVICE_DELAY: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
-pub(in crate::controller) struct HealthEvents {
+pub(crate) struct HealthEvents {
     /// The faults on maestro's own host that have been reported since a daemon last came up.
     reported_local_faults: Vec<DownReason>,
     has_connected: bool,
@@ -32,7 +32,7 @@ pub(in crate::controller) struct HealthEvents {
 impl HealthEvents {
     /// Records a failure, and returns whether to report it. A fault on maestro's own host affects all daemons, so it is
     /// reported only for the first one.
-    pub(in crate::controller) fn on_down(&mut self, reason: &DownReason, kind: FailureKind) -> bool {
+    pub(crate) fn on_down(&mut self, reason: &DownReason, kind: FailureKind) -> bool {
         if !kind.is_local_fault() {
             return true;
         }
@@ -44,12 +44,7 @@ impl HealthEvents {
     }
 
     /// Returns a finding if a failure to connect is a fault of maestro's own host.
-    pub(in crate::controller) fn local_failure(
-        &self,
-        reason: &DownReason,
-        kind: FailureKind,
-        now: MonoTime,
-    ) -> Option<Finding> {
+    pub(crate) fn local_failure(&self, reason: &DownReason, kind: FailureKind, now: MonoTime) -> Option<Finding> {
         let is_service_missing = |is_temporary: bool| {
             !self.has_connected || (now < MonoTime::ORIGIN + NAME_SERVICE_DELAY && (is_temporary || !self.has_resolved))
         };
@@ -67,7 +62,7 @@ impl HealthEvents {
     }
 
     /// Forgets the local faults, because a connection has succeeded. `addresses` are those of the daemon's host name.
-    pub(in crate::controller) fn on_up(&mut self, addresses: &[IpAddr]) {
+    pub(crate) fn on_up(&mut self, addresses: &[IpAddr]) {
         self.has_connected = true;
         self.has_resolved |= !addresses.is_empty();
         self.reported_local_faults.clear();
@@ -75,7 +70,7 @@ impl HealthEvents {
 }
 
 /// Returns the events to report about a daemon: the one for a change of its health, and then `others`.
-pub(in crate::controller) fn to_report(
+pub(crate) fn to_report(
     state: &ClusterState,
     daemon: &Name,
     change: Option<HealthChange>,

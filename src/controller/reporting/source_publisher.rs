@@ -13,14 +13,14 @@ use crate::report::DownReason;
 use crate::util::Name;
 
 #[derive(Debug, Default)]
-pub(in crate::controller) struct SourcePublisher {
+pub(crate) struct SourcePublisher {
     published: BTreeMap<Name, SourceView>,
 }
 
 impl SourcePublisher {
     /// Returns an [`Action::Publish`] if the other maestro instances have an outdated view of a daemon.
     #[must_use]
-    pub(in crate::controller) fn update(&mut self, state: &ClusterState, daemon: &Name) -> Option<Action> {
+    pub(crate) fn update(&mut self, state: &ClusterState, daemon: &Name) -> Option<Action> {
         // A single instance has no readers.
         state.shard.daemons.as_ref()?;
         let source = self.view_to_publish(state, daemon);
@@ -33,13 +33,13 @@ impl SourcePublisher {
 
     /// Returns the actions that withdraw the publications of the daemons that this maestro instance no longer manages.
     #[must_use]
-    pub(in crate::controller) fn retain(&mut self, state: &ClusterState) -> Vec<Action> {
+    pub(crate) fn retain(&mut self, state: &ClusterState) -> Vec<Action> {
         let released = self.published.extract_if(.., |daemon, _| !state.daemons.manages(daemon));
         released.map(|(daemon, _)| Action::Publish(Bulletin::Source { daemon, source: None })).collect()
     }
 
     /// Forgets what has been published, because it may have expired together with this maestro instance's etcd lease.
-    pub(in crate::controller) fn reset(&mut self) {
+    pub(crate) fn reset(&mut self) {
         self.published.clear();
     }
 

@@ -15,12 +15,7 @@ use crate::report::TOGETHER_MS;
 use crate::report::status::{self, Down, Group, Refusal, Rollout, RunningVersion, Samplers, Status, VersionCaveat};
 use crate::util::{NameSet, Now};
 
-pub(in crate::controller) fn status(
-    state: &ClusterState,
-    configuration: &Configuration,
-    inputs: PlanInputs<'_>,
-    now: Now,
-) -> Status {
+pub(crate) fn status(state: &ClusterState, configuration: &Configuration, inputs: PlanInputs<'_>, now: Now) -> Status {
     let refusals: Vec<Refusal> = state.daemons.names().flat_map(|name| state.refusals_of(name)).collect();
     let lagging = state.daemons.iter().filter(|(_, daemon)| daemon.is_up() && daemon.view().is_outdated);
     let pending = lagging.map(|(name, _)| name).filter(|name| state.refusals_of(name).next().is_none());

@@ -87,7 +87,7 @@ impl Controller {
         }
     }
 
-    pub(in crate::controller) fn poll_arrival_monitor(&mut self, now: Now) {
+    pub(crate) fn poll_arrival_monitor(&mut self, now: Now) {
         let Some(survey) = self.arrival_monitor.poll(&self.state, now) else { return };
         let sets = self.state.daemons.reports().profiles().flat_map(|profile| profile.all_sets());
         self.state
@@ -167,7 +167,7 @@ impl Controller {
         }
     }
 
-    pub(in crate::controller) fn on_decompositions_read(&mut self, files: Decompositions, now: Now) {
+    pub(crate) fn on_decompositions_read(&mut self, files: Decompositions, now: Now) {
         let storing = self.state.site.cluster.groups.values().filter(|group| !group.stores.is_empty());
         for aggregator in storing.flat_map(|group| &group.aggregators) {
             if self.state.daemons.get_mut(aggregator).is_some_and(|daemon| daemon.on_decompositions_read(&files)) {
@@ -229,14 +229,14 @@ impl Controller {
     }
 
     /// Discards the results of all surveys of metric sets, which a suspended maestro instance cannot keep up to date.
-    pub(in crate::controller) fn reset_data_health(&mut self) {
+    pub(crate) fn reset_data_health(&mut self) {
         self.failovers.reset();
         if self.arrival_monitor.reset() {
             self.conditions.invalidate();
         }
     }
 
-    pub(in crate::controller) fn poll_conditions(&mut self, now: Now) {
+    pub(crate) fn poll_conditions(&mut self, now: Now) {
         if let Some(conditions) = self.conditions.poll(&self.state, self.arrival_monitor.alerts(), now) {
             let events = self.conditions.log(conditions.clone());
             self.actions.push(Action::SetConditions(conditions));

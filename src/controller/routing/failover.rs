@@ -150,7 +150,7 @@ impl Controller {
 
     /// Marks the aggregators that have failed as down. Asks the downstream aggregators whether samples still arrive
     /// from those that are unresponsive or have just failed.
-    pub(in crate::controller) fn poll_failure_detector(&mut self, now: Now) {
+    pub(crate) fn poll_failure_detector(&mut self, now: Now) {
         let verdicts = self.failure_detector.poll(&self.state.site, &mut self.state.daemons, now.mono);
         for failure in verdicts.failures {
             self.mark_down(failure, now);
@@ -214,13 +214,13 @@ impl Controller {
     }
 
     /// Records in the checkpoint which failovers need no further action from any maestro instance.
-    pub(in crate::controller) fn close_failovers(&mut self) {
+    pub(crate) fn close_failovers(&mut self) {
         self.failovers.end_without_takeover(&self.state);
         self.checkpoint.close_failovers(|aggregator| self.failovers.is_over(&self.state, aggregator));
     }
 
     /// Drains the aggregators that cannot store, and ends the drains of those that have recovered.
-    pub(in crate::controller) fn poll_store_failover(&mut self, now: Now) {
+    pub(crate) fn poll_store_failover(&mut self, now: Now) {
         let skipping = self.arrival_monitor.skipping_aggregators();
         let Some(failing) = self.store_failover.poll(&self.state, skipping, now) else { return };
         for aggregator in self.state.drains.set_store_failures(failing, now.wall) {
@@ -229,7 +229,7 @@ impl Controller {
     }
 
     /// Reconnects to the daemons whose crash-loop backoff has ended.
-    pub(in crate::controller) fn poll_crash_loops(&mut self, now: Now) {
+    pub(crate) fn poll_crash_loops(&mut self, now: Now) {
         for daemon in self.crash_loops.poll(now.mono) {
             self.restart_agent(&daemon);
         }

@@ -8,7 +8,7 @@ use crate::util::{Name, Now};
 
 impl Controller {
     /// Handles what another maestro instance has published.
-    pub(in crate::controller) fn on_bulletin(&mut self, member: Name, bulletin: Bulletin, now: Now) {
+    pub(crate) fn on_bulletin(&mut self, member: Name, bulletin: Bulletin, now: Now) {
         match bulletin {
             Bulletin::Source { daemon, source: Some(source) } => self.on_remote_source(&daemon, source, now),
             Bulletin::Cohort { cohort: Some(cohort), .. } => self.on_remote_cohort(cohort, now),
@@ -59,7 +59,7 @@ impl Controller {
     }
 
     /// Publishes what has changed about the daemons of this maestro instance.
-    pub(in crate::controller) fn publish_changes(&mut self, now: Now) {
+    pub(crate) fn publish_changes(&mut self, now: Now) {
         let state = &mut self.state;
         // A single instance has no readers. A suspended instance publishes everything when it resumes.
         if self.assigned_shard.daemons.is_none() || self.assigned_shard.is_suspended {

@@ -18,7 +18,7 @@ use crate::util::{Name, Now};
 
 impl Controller {
     /// Plans each group that is due, once.
-    pub(in crate::controller) fn plan_due_groups(&mut self, now: Now) {
+    pub(crate) fn plan_due_groups(&mut self, now: Now) {
         let due = self.scheduler.take_due_groups(now.mono);
         if due.is_empty() {
             return;
@@ -42,7 +42,7 @@ impl Controller {
     }
 
     /// Records whether maestro handles reports late. The listening groups pass that on to their advertisers.
-    pub(in crate::controller) fn on_overloaded(&mut self, is_overloaded: bool, now: Now) {
+    pub(crate) fn on_overloaded(&mut self, is_overloaded: bool, now: Now) {
         self.state.is_overloaded = is_overloaded;
         self.state.caught_up_at = (!is_overloaded).then_some(now.mono);
         let groups = self.state.site.cluster.groups.iter();
@@ -63,7 +63,7 @@ impl Controller {
     }
 
     /// Returns whether the advertised producers of a group have changed.
-    pub(in crate::controller) fn discover_advertised(&mut self, group: &Name, now: Now) -> bool {
+    pub(crate) fn discover_advertised(&mut self, group: &Name, now: Now) -> bool {
         let Some(mut planner) = self.state.planners.remove(group) else { return false };
         let context = plan_context::for_group(&self.state, self.plan_inputs(), group, now);
         let has_changed = context.is_some_and(|context| planner.discover(context));

@@ -26,7 +26,7 @@ const LIST_BATCH_DELAY: Duration = Duration::from_millis(50);
 impl Controller {
     /// Reconciles a limited number of due daemons. With thousands due, the commands for the first ones are on their way
     /// while the next call handles more.
-    pub(in crate::controller) fn reconcile_due_daemons(&mut self, now: Now) {
+    pub(crate) fn reconcile_due_daemons(&mut self, now: Now) {
         for _ in 0..self.state.settings.max_daemons_per_step {
             let Some((daemon, reason)) = self.scheduler.pop_due_daemon(now.mono) else { return };
             self.reconcile_daemon(&daemon, &reason, now);
@@ -125,7 +125,7 @@ impl Controller {
         }
     }
 
-    pub(in crate::controller) fn on_record_saved(&mut self, daemon: &Name, requested_at: MonoTime, now: Now) {
+    pub(crate) fn on_record_saved(&mut self, daemon: &Name, requested_at: MonoTime, now: Now) {
         if let Some(reconciler) = self.state.daemons.get_mut(daemon) {
             reconciler.on_record_saved(requested_at);
             self.scheduler.reconcile_by(daemon, now.mono, "its record is in the checkpoint");

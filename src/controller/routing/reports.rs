@@ -16,7 +16,7 @@ use crate::report::catalog::ldms_versions::StateUnreadable;
 use crate::util::{Name, Now};
 
 impl Controller {
-    pub(in crate::controller) fn on_agent_report(&mut self, daemon: &Name, mut report: Report, now: Now) {
+    pub(crate) fn on_agent_report(&mut self, daemon: &Name, mut report: Report, now: Now) {
         let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
         if self.state.is_overloaded {
             reconciler.expect_late_report(now);

@@ -10,7 +10,7 @@ use crate::desired::{AppliedEntry, Edit, Subject};
 use crate::util::Name;
 
 impl<'a> DaemonPlugins<'a> {
-    pub(in crate::desired) fn edits(&self) -> impl Iterator<Item = (Subject, Edit)> {
+    pub(crate) fn edits(&self) -> impl Iterator<Item = (Subject, Edit)> {
         self.instances().filter_map(|plugin| Some((Subject::Plugin(plugin.instance.clone()), self.edit_of(&plugin)?)))
     }
 

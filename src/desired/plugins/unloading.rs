@@ -81,7 +81,7 @@ impl DaemonPlugins<'_> {
     }
 
     /// Unloads the stores (if `stores` is set) or the other plugins that were removed from the configuration.
-    pub(in crate::desired) fn prune(&self, stores: bool, changes: &mut Vec<Change>) {
+    pub(crate) fn prune(&self, stores: bool, changes: &mut Vec<Change>) {
         for (name, plugin, found) in self.removed().filter(|(_, plugin, _)| plugin.is_store == stores) {
             if store_plugins::has_permanent_config(&plugin.library, self.last_applied) {
                 continue;
@@ -114,7 +114,7 @@ impl DaemonPlugins<'_> {
     }
 
     /// Returns the plugins that were removed from the configuration and stay loaded, except idle stores.
-    pub(in crate::desired) fn removed_but_kept(&self) -> impl Iterator<Item = Subject> {
+    pub(crate) fn removed_but_kept(&self) -> impl Iterator<Item = Subject> {
         let kept = self.removed().filter(|(name, plugin, found)| {
             !plugin.is_store && !self.can_remove(name, &plugin.library, &set_names(found))
         });
@@ -157,7 +157,7 @@ pub(super) fn set_names(found: &ObservedPlugin) -> Vec<&str> {
 
 /// Returns whether a library cannot be loaded as a new `instance`, because the daemon has had an instance that it cannot
 /// replace. maestro 0.3 unloaded such instances.
-pub(in crate::desired) fn is_used_up(
+pub(crate) fn is_used_up(
     library: &str,
     instance: &Name,
     observed: &Observation,

@@ -87,7 +87,7 @@ pub(crate) fn log_rotation_interval(options: &BTreeMap<String, String>) -> Optio
 }
 
 /// Returns the requests for the options that a running ldmsd accepts. Skips invalid options, which `check` reports.
-pub(in crate::desired) fn runtime_commands(options: &BTreeMap<String, String>) -> Vec<Command> {
+pub(crate) fn runtime_commands(options: &BTreeMap<String, String>) -> Vec<Command> {
     let commands = options.iter().filter_map(|(option, value)| commands_of(option, value).ok()).flatten();
     let taken = commands.filter(|command| {
         matches!(command.verb, Verb::LogLevel | Verb::MetricSetsDefaultAuthz | Verb::SmplrpAdd | Verb::SmplrpStart)

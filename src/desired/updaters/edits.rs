@@ -10,11 +10,7 @@ use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
 use crate::util::{Name, NameSet};
 
 /// A removed updater has its name on the daemon. Any other has its configured name, which all aggregators share.
-pub(in crate::desired) fn edits(
-    config: &DaemonConfig,
-    observed: &Observation,
-    last_applied: &LastApplied,
-) -> Vec<(Subject, Edit)> {
+pub(crate) fn edits(config: &DaemonConfig, observed: &Observation, last_applied: &LastApplied) -> Vec<(Subject, Edit)> {
     let mut edits: Vec<(&Name, Edit)> =
         obsolete(config, observed, last_applied).map(|name| (name, Edit::Remove)).collect();
     let configured: BTreeSet<&Name> = config.updaters.iter().map(|wanted| &wanted.name).collect();

@@ -17,7 +17,7 @@ fn adoption_entry(on_daemon: &Name, configured: &str) -> AppliedEntry {
 }
 
 /// Records the updaters to adopt, and forgets the adopted ones that are gone.
-pub(in crate::desired) fn adopt(config: &DaemonConfig, observed: &Observation, last_applied: &mut LastApplied) {
+pub(crate) fn adopt(config: &DaemonConfig, observed: &Observation, last_applied: &mut LastApplied) {
     last_applied.forget(|key| matches!(key, AppliedKey::AdoptedUpdater(name) if !observed.updaters.contains_key(name)));
     for wanted in &config.updaters {
         if observed.updaters.keys().any(|name| implemented_by(name, config, last_applied) == Some(&wanted.name)) {
@@ -61,7 +61,7 @@ pub(crate) fn implemented_by<'c>(
 }
 
 /// Returns whether maestro has created or adopted an updater.
-pub(in crate::desired) fn is_managed(on_daemon: &Name, last_applied: &LastApplied) -> bool {
+pub(crate) fn is_managed(on_daemon: &Name, last_applied: &LastApplied) -> bool {
     is_made_by_maestro(on_daemon) || last_applied.has_key_of(&adoption_entry(on_daemon, ""))
 }
 
@@ -77,7 +77,7 @@ pub(super) fn obsolete<'o>(
 
 /// Returns whether a managed updater still lists a producer. Such an updater will be replaced by one without the
 /// producer.
-pub(in crate::desired) fn still_lists(observed: &Observation, last_applied: &LastApplied, producer: &Name) -> bool {
+pub(crate) fn still_lists(observed: &Observation, last_applied: &LastApplied, producer: &Name) -> bool {
     observed.updaters.iter().any(|(name, found)| found.producers.contains(producer) && is_managed(name, last_applied))
 }
 
@@ -88,7 +88,7 @@ pub(crate) fn is_made_by_maestro(on_daemon: &Name) -> bool {
 
 /// Returns whether the name is that of a permanent maestro updater: `updtr_`, a number, and an optional suffix that
 /// starts with `_` or `.`.
-pub(in crate::desired) fn is_permanent(on_daemon: &Name) -> bool {
+pub(crate) fn is_permanent(on_daemon: &Name) -> bool {
     let Some(rest) = on_daemon.strip_prefix("updtr_") else { return false };
     let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
     digits > 0 && (rest.len() == digits || rest[digits..].starts_with(['_', '.']))
@@ -96,7 +96,7 @@ pub(in crate::desired) fn is_permanent(on_daemon: &Name) -> bool {
 
 /// Returns whether a name is that of another cluster's permanent updater: the prefix of that cluster, which is empty
 /// for the first one, an underscore, and a name that maestro gives.
-pub(in crate::desired) fn is_of_other_cluster(updater: &Name) -> bool {
+pub(crate) fn is_of_other_cluster(updater: &Name) -> bool {
     updater.split_once('_').is_some_and(|(prefix, rest)| {
         prefix.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') && is_permanent(&rest.into())
     })

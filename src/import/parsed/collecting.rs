@@ -15,33 +15,33 @@ use crate::util::regex::Pattern;
 
 /// A producer and the address that it connects to.
 #[derive(Debug, Clone)]
-pub(in crate::import) struct ParsedProducer {
-    pub(in crate::import) location: Location,
+pub(crate) struct ParsedProducer {
+    pub(crate) location: Location,
     /// The producer's attributes. Its daemon is not resolved yet.
-    pub(in crate::import) producer: Producer,
-    pub(in crate::import) host: String,
-    pub(in crate::import) port: u16,
+    pub(crate) producer: Producer,
+    pub(crate) host: String,
+    pub(crate) port: u16,
     /// Whether the command specifies the port. A passive producer needs none.
-    pub(in crate::import) has_port: bool,
-    pub(in crate::import) xprt: String,
-    pub(in crate::import) auth: AuthDomain,
+    pub(crate) has_port: bool,
+    pub(crate) xprt: String,
+    pub(crate) auth: AuthDomain,
     /// A producer that is not started may be collected by another aggregator.
-    pub(in crate::import) is_started: bool,
+    pub(crate) is_started: bool,
 }
 
 impl ParsedProducer {
-    pub(in crate::import) fn connects_to(&self, endpoint: &Endpoint) -> bool {
+    pub(crate) fn connects_to(&self, endpoint: &Endpoint) -> bool {
         endpoint.port == self.port && endpoint.xprt == self.xprt
     }
 }
 
 /// An advertiser with a single target address.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::import) struct ParsedAdvertiser {
-    pub(in crate::import) name: String,
-    pub(in crate::import) target: AdvertiserTarget,
+pub(crate) struct ParsedAdvertiser {
+    pub(crate) name: String,
+    pub(crate) target: AdvertiserTarget,
     /// The advertiser's attributes.
-    pub(in crate::import) advertiser: Advertiser,
+    pub(crate) advertiser: Advertiser,
 }
 
 /// The reconnect interval of a producer that specifies none. ldmsd requires one.

@@ -6,25 +6,25 @@ use crate::ldmsd::{PluginLibrary, PluginRole, Verb};
 use crate::util::{Interval, Name};
 
 /// The name and value of a plugin option. A keyword has no value.
-pub(in crate::import) type PluginOption = (String, Option<String>);
+pub(crate) type PluginOption = (String, Option<String>);
 
 /// The options that name a stream or a message tag.
 const STREAM_OPTIONS: [&str; 5] = ["stream", "streams", "tag", "msg_tag", "message_tag"];
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(in crate::import) struct ParsedPlugin {
-    pub(in crate::import) instance: Name,
-    pub(in crate::import) library: String,
+pub(crate) struct ParsedPlugin {
+    pub(crate) instance: Name,
+    pub(crate) library: String,
     /// The options of each `config`.
-    pub(in crate::import) configs: Vec<Vec<PluginOption>>,
-    pub(in crate::import) interval: Option<Interval>,
-    pub(in crate::import) offset: Option<Interval>,
-    pub(in crate::import) exclusive_thread: bool,
+    pub(crate) configs: Vec<Vec<PluginOption>>,
+    pub(crate) interval: Option<Interval>,
+    pub(crate) offset: Option<Interval>,
+    pub(crate) exclusive_thread: bool,
 }
 
 impl ParsedPlugin {
     /// Returns whether the plugin looks like a store for storage policies, as opposed to a sampler or a stream store.
-    pub(in crate::import) fn is_store(&self) -> bool {
+    pub(crate) fn is_store(&self) -> bool {
         let is_stream = |(option, _): &PluginOption| STREAM_OPTIONS.contains(&option.as_str());
         self.interval.is_none()
             && PluginLibrary::named(&self.library).role() == PluginRole::Store

@@ -18,7 +18,7 @@ const EXPANSION_FACTOR: usize = 16;
 
 /// Expands variables within a budget that all daemons share. Input refills the budget, so a large site is not refused.
 #[derive(Debug, Default)]
-pub(in crate::import) struct VariableExpander {
+pub(crate) struct VariableExpander {
     used_bytes: usize,
 }
 

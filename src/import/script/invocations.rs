@@ -8,28 +8,28 @@ use crate::util::hostlist;
 
 /// An ldmsd that a script starts.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(in crate::import) struct Invocation {
+pub(crate) struct Invocation {
     /// The 1-based line number in the script.
-    pub(in crate::import) line: usize,
+    pub(crate) line: usize,
     /// The host that the daemon runs on, if known.
-    pub(in crate::import) host: Option<String>,
-    pub(in crate::import) directory: PathBuf,
-    pub(in crate::import) arguments: Vec<String>,
+    pub(crate) host: Option<String>,
+    pub(crate) directory: PathBuf,
+    pub(crate) arguments: Vec<String>,
     /// `NAME=value` for each variable that the script passes to the daemon.
-    pub(in crate::import) environment: Vec<String>,
+    pub(crate) environment: Vec<String>,
     /// The commands that the script sends to the running daemon, each text with its first line number.
-    pub(in crate::import) sent_commands: Vec<(usize, String)>,
+    pub(crate) sent_commands: Vec<(usize, String)>,
 }
 
 impl Invocation {
     /// Returns the approximate memory of the command line and environment, in bytes.
-    pub(in crate::import) fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         let words = self.arguments.iter().chain(&self.environment).map(|word| word.len() + size_of::<String>());
         OVERHEAD_BYTES + self.directory.as_os_str().len() + words.sum::<usize>()
     }
 
     /// Returns the values of an option, which is written as `-c FILE`, `-cFILE`, `--config FILE` or `--config=FILE`.
-    pub(in crate::import) fn option_values(&self, letter: &str, long: &str) -> Vec<String> {
+    pub(crate) fn option_values(&self, letter: &str, long: &str) -> Vec<String> {
         let value = |(at, argument): (usize, &String)| match argument
             .strip_prefix(long)
             .or_else(|| argument.strip_prefix(letter))?
@@ -43,16 +43,16 @@ impl Invocation {
 
 /// The result of interpreting a script.
 #[derive(Debug, Default)]
-pub(in crate::import) struct Script {
-    pub(in crate::import) started: Vec<Invocation>,
+pub(crate) struct Script {
+    pub(crate) started: Vec<Invocation>,
     /// The contents of the files that the script writes from here-documents, by path.
-    pub(in crate::import) written: BTreeMap<String, String>,
+    pub(crate) written: BTreeMap<String, String>,
     /// The line number and path of each file that the script reads but that was not found.
-    pub(in crate::import) missing: Vec<(usize, String)>,
+    pub(crate) missing: Vec<(usize, String)>,
     /// The line number and explanation for each command that may start or configure an ldmsd but was not interpreted.
-    pub(in crate::import) not_followed: Vec<(usize, String)>,
+    pub(crate) not_followed: Vec<(usize, String)>,
     /// The first limit that the script exceeds, with the line. The other fields are incomplete then.
-    pub(in crate::import) exceeded: Option<(usize, Limit)>,
+    pub(crate) exceeded: Option<(usize, Limit)>,
     /// The last index in `started` for each fingerprint of a host and a command line.
     indexes: HashMap<u64, usize>,
     /// The number of daemons that the script starts, and their memory. Both include repetitions.
@@ -66,7 +66,7 @@ impl Script {
     }
 
     /// Adds an ldmsd on each host of a hostlist, or one on an unknown host.
-    pub(in crate::import) fn start(&mut self, ldmsd: Invocation, hosts: Option<&str>) {
+    pub(crate) fn start(&mut self, ldmsd: Invocation, hosts: Option<&str>) {
         let line = ldmsd.line;
         let count = hosts.and_then(hostlist::count).map_or(1, |count| usize::try_from(count).unwrap_or(usize::MAX));
         let bytes = ldmsd.bytes() + hosts.map_or(0, |hosts| hosts.split(',').map(str::len).max().unwrap_or(0));

@@ -134,7 +134,7 @@ pub struct Response {
 
 /// Decodes text from a daemon, replacing invalid UTF-8. Most text is valid, and validation is much faster than lossy
 /// conversion, so it is tried first.
-pub(in crate::ldmsd) fn decode_text(bytes: &[u8]) -> Cow<'_, str> {
+pub(crate) fn decode_text(bytes: &[u8]) -> Cow<'_, str> {
     std::str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::Borrowed)
 }
 

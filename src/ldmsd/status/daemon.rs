@@ -32,7 +32,7 @@ impl Threads {
     }
 
     /// Returns the line of LDMS that has these pools. Only the development branch stores in threads of their own.
-    pub(in crate::ldmsd) fn line(&self) -> Option<LdmsVersion> {
+    pub(crate) fn line(&self) -> Option<LdmsVersion> {
         let pools = self.0.iter().filter(|(_, value)| value.is_array() || value.is_object());
         if self.storage().is_some() {
             Some(LdmsVersion::Main)

@@ -50,13 +50,13 @@ impl<'de> Deserialize<'de> for Scalar {
 }
 
 /// Deserializes a number, with or without quotes. Returns `None` if the field is not a number.
-pub(in crate::ldmsd) fn number<'de, D: Deserializer<'de>, T: FromStr>(deserializer: D) -> Result<Option<T>, D::Error> {
+pub(crate) fn number<'de, D: Deserializer<'de>, T: FromStr>(deserializer: D) -> Result<Option<T>, D::Error> {
     let Scalar(text) = Scalar::deserialize(deserializer)?;
     Ok(text.and_then(|text| text.trim().parse().ok()))
 }
 
 /// Deserializes a number, with or without quotes.
-pub(in crate::ldmsd) fn required_number<'de, D: Deserializer<'de>, T: FromStr>(deserializer: D) -> Result<T, D::Error> {
+pub(crate) fn required_number<'de, D: Deserializer<'de>, T: FromStr>(deserializer: D) -> Result<T, D::Error> {
     number(deserializer)?.ok_or_else(|| D::Error::custom("expected a number"))
 }
 
@@ -71,26 +71,23 @@ pub(super) fn counter<'de, D: Deserializer<'de>, T: TryFrom<u64>>(deserializer: 
 }
 
 /// Deserializes an optional string. ldmsd writes an unset value as an empty string, `-` or `(null)`.
-pub(in crate::ldmsd) fn optional_text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+pub(crate) fn optional_text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
     let Scalar(text) = Scalar::deserialize(deserializer)?;
     Ok(text.filter(|text| !matches!(text.as_str(), "" | "-" | "(null)")))
 }
 
 /// Deserializes `true` or `false`, with or without quotes.
-pub(in crate::ldmsd) fn flag<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
+pub(crate) fn flag<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
     one_of(deserializer, &[("true", true), ("false", false)])
 }
 
 /// Deserializes a state, and returns whether it is `RUNNING`.
-pub(in crate::ldmsd) fn is_running<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
+pub(crate) fn is_running<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
     one_of(deserializer, &[("running", true), ("stopped", false), ("stopping", false)])
 }
 
 /// Deserializes one of several words, in any case, and returns its meaning.
-pub(in crate::ldmsd) fn one_of<'de, D: Deserializer<'de>, T: Copy>(
-    deserializer: D,
-    words: &[(&str, T)],
-) -> Result<T, D::Error> {
+pub(crate) fn one_of<'de, D: Deserializer<'de>, T: Copy>(deserializer: D, words: &[(&str, T)]) -> Result<T, D::Error> {
     let text = Scalar::deserialize(deserializer)?.0.unwrap_or_default();
     let found = words.iter().find(|(word, _)| text.eq_ignore_ascii_case(word));
     found.map(|(_, meaning)| *meaning).ok_or_else(|| D::Error::custom(format!("unknown word `{text}`")))

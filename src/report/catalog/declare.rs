@@ -26,7 +26,7 @@ macro_rules! entries {
             }
         )*
 
-        pub(in $crate::report::catalog) const CODES: &[$crate::report::Code] = &[$($name::CODE),*];
+        pub(crate) const CODES: &[$crate::report::Code] = &[$($name::CODE),*];
     };
 }
 

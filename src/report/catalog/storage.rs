@@ -72,7 +72,7 @@ pub(crate) struct Suspicion {
 pub(crate) type SuspectedPolicies = BTreeMap<Name, Suspicion>;
 
 /// Ends the `object` of a policy that is only suspected of crashes.
-pub(in crate::report) const SUSPECT_SUFFIX: &str = ", trial";
+pub(crate) const SUSPECT_SUFFIX: &str = ", trial";
 
 /// Returns a sentence with a space after it, or nothing.
 fn explain(difference: Option<&MetricDifference>) -> String {

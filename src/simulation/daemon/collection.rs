@@ -240,7 +240,7 @@ impl Daemon {
 
     /// Leaks the name of a metric set, so that it stays in use after the set is gone. The development branch can do
     /// this when a producer is handed over on two levels at once.
-    pub(in crate::simulation) fn leak_set_name(&mut self, instance: &str) {
+    pub(crate) fn leak_set_name(&mut self, instance: &str) {
         self.leaked_names.insert(instance.to_owned());
     }
 

@@ -40,7 +40,7 @@ impl SetCosts {
 impl Daemon {
     /// Returns the microseconds for the new entries of a producer's response, and for the lookups and fetches that it
     /// completes.
-    pub(in crate::simulation) fn time_for_listing(&self, producer: &str, listing: &Listing, costs: SetCosts) -> u64 {
+    pub(crate) fn time_for_listing(&self, producer: &str, listing: &Listing, costs: SetCosts) -> u64 {
         let (Listing::Whole { ticket: answered, sets }, Some(producer)) = (listing, self.producers.get(producer))
         else {
             return 0;
@@ -61,12 +61,7 @@ impl Daemon {
 
     /// Returns the interval of a producer, if a response that takes `duration_us` keeps its connection full. The next tick
     /// fetches each finished set again, and ldmsd reads one connection until it is empty.
-    pub(in crate::simulation) fn saturated_interval_us(
-        &self,
-        producer: &str,
-        duration_us: u64,
-        costs: SetCosts,
-    ) -> Option<u64> {
+    pub(crate) fn saturated_interval_us(&self, producer: &str, duration_us: u64, costs: SetCosts) -> Option<u64> {
         let fetching = self.updaters.values().filter(|updater| updater.producers.contains(producer));
         let interval_us = fetching.map(Updater::interval_us).max()?;
         (costs.store_us > 0 && duration_us > interval_us + costs.fetch_us + costs.store_us).then_some(interval_us)

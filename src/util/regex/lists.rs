@@ -7,7 +7,7 @@ pub(crate) fn alternation<'a>(names: impl IntoIterator<Item = &'a str>) -> Strin
     anchored(&names.into_iter().map(escape).collect::<Vec<_>>())
 }
 
-pub(in crate::util) fn anchored(expressions: &[String]) -> String {
+pub(crate) fn anchored(expressions: &[String]) -> String {
     match expressions {
         [single] => format!("^{single}$"),
         several => format!("^({})$", several.join("|")),

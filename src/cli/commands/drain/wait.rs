@@ -80,17 +80,17 @@ impl fmt::Display for Awaited {
 }
 
 /// The time between two queries of `--wait`.
-pub(in crate::cli::commands) const POLL_INTERVAL: Duration = Duration::from_secs(1);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long `--wait` continues without a leader. That covers a restart of maestro and an election.
-pub(in crate::cli::commands) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 /// maestro moves the producers of an aggregator that is cut off within this time.
 const BYPASS_TIME: Duration = Duration::from_secs(40);
 /// A store that has not begun to work in this time needs an operator.
 const STORE_PATIENCE: Duration = Duration::from_secs(60);
 
 /// Returns the status if an instance leads, and otherwise the reason.
-pub(in crate::cli::commands) async fn leader_status(maestro: &Finder) -> Result<Status, String> {
+pub(crate) async fn leader_status(maestro: &Finder) -> Result<Status, String> {
     let status: Status = maestro.query("/status").await.map_err(|error| format!("{error:#}"))?;
     status.why_no_leader().map_or(Ok(status), Err)
 }

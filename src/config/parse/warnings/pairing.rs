@@ -11,7 +11,7 @@ use crate::util::Name;
 const HELP: &str = "if these programs have used this file, check which daemon runs on which host. To get the same \
                     pairs from both, write names and hosts in alphabetical order, for example with zero padding";
 
-pub(in crate::config::parse) fn check(cluster: &Cluster, report: &Report) {
+pub(crate) fn check(cluster: &Cluster, report: &Report) {
     let mut entries: BTreeMap<&Name, Vec<&Daemon>> = BTreeMap::new();
     for daemon in cluster.daemons.values() {
         entries.entry(&daemon.group).or_default().push(daemon);

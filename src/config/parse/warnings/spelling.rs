@@ -28,7 +28,7 @@ static BRACKET_RANGE: LazyLock<Regex> =
 static FOREIGN_RANGE: LazyLock<Regex> =
     LazyLock::new(|| expression(r"\{[0-9]+\.\.[0-9]+(?:\.\.[0-9]+)?\}|\[[0-9,-]+\][!&^]"));
 
-pub(in crate::config::parse) fn check(root: &Node, report: &Report) {
+pub(crate) fn check(root: &Node, report: &Report) {
     for daemon in items_under_key(root, "daemons") {
         let endpoints = items_under_key(daemon, "endpoints").flat_map(|endpoint| items_under_key(endpoint, "names"));
         for names in items_under_key(daemon, "names").chain(endpoints) {

@@ -59,9 +59,9 @@ fn write_listener(listener: &ProducerListener, updaters: &[&Updater]) -> Value {
 }
 
 /// An entry of the `aggregators` section, with part of what a group collects.
-pub(in crate::config::parse::write) struct Entry<'c> {
-    pub(in crate::config::parse::write) name: &'c Name,
-    pub(in crate::config::parse::write) group: &'c AggregatorGroup,
+pub(crate) struct Entry<'c> {
+    pub(crate) name: &'c Name,
+    pub(crate) group: &'c AggregatorGroup,
     /// Whether this is the first entry of its group, which also holds the subscriptions, plugins and advertisements.
     pub(super) is_first: bool,
     /// Producers with equal settings, and their updaters.
@@ -77,7 +77,7 @@ impl<'c> Entry<'c> {
 }
 
 /// Returns the entries in file order.
-pub(in crate::config::parse::write) fn entries(groups: &BTreeMap<Name, AggregatorGroup>) -> Vec<Entry<'_>> {
+pub(crate) fn entries(groups: &BTreeMap<Name, AggregatorGroup>) -> Vec<Entry<'_>> {
     let mut updaters: Vec<(&Updater, &Name, &AggregatorGroup)> = groups
         .iter()
         .flat_map(|(name, group)| group.updaters.iter().map(move |updater| (updater, name, group)))

@@ -31,11 +31,11 @@ const DOUBT_DURATION: Duration = Duration::from_secs(12);
 
 /// A set on a storing aggregator whose sampler has no current report.
 #[derive(Debug)]
-pub(in crate::controller) struct UnreportedSet {
-    pub(in crate::controller) set: Arc<str>,
-    pub(in crate::controller) schema: Arc<str>,
+pub(crate) struct UnreportedSet {
+    pub(crate) set: Arc<str>,
+    pub(crate) schema: Arc<str>,
     /// It has got a new sample since the previous poll.
-    pub(in crate::controller) is_advancing: bool,
+    pub(crate) is_advancing: bool,
 }
 
 /// What the last reconciliation is waiting for.

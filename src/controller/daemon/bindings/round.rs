@@ -16,7 +16,7 @@ use crate::util::{Name, Now};
 
 /// What becomes of the desired state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::controller::daemon) enum Mode {
+pub(crate) enum Mode {
     Acting,
     /// The daemon gets no commands.
     Paused,

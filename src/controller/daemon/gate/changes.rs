@@ -10,14 +10,14 @@ use crate::util::{MonoTime, Name, NameSet};
 
 /// The needed changes in order, each with the first reason for which it waits.
 #[derive(Debug, Default)]
-pub(in crate::controller) struct GatedChanges(Vec<(Change, Option<Wait>)>);
+pub(crate) struct GatedChanges(Vec<(Change, Option<Wait>)>);
 
 /// The result of the gate.
 #[derive(Debug, Default)]
-pub(in crate::controller) struct Release {
+pub(crate) struct Release {
     /// The changes to send now, in order.
-    pub(in crate::controller) changes: Vec<Change>,
-    pub(in crate::controller) waiting: Vec<(Subject, Wait)>,
+    pub(crate) changes: Vec<Change>,
+    pub(crate) waiting: Vec<(Subject, Wait)>,
 }
 
 impl FromIterator<Change> for GatedChanges {
@@ -28,12 +28,12 @@ impl FromIterator<Change> for GatedChanges {
 
 impl GatedChanges {
     /// Returns the changes that no filter has held so far.
-    pub(in crate::controller) fn due(&self) -> impl Iterator<Item = &Change> + Clone {
+    pub(crate) fn due(&self) -> impl Iterator<Item = &Change> + Clone {
         self.0.iter().filter(|(_, wait)| wait.is_none()).map(|(change, _)| change)
     }
 
     /// Returns the changes that are due and follow no held one. A filter with side effects may act only on these.
-    pub(in crate::controller) fn releasable(&self) -> impl Iterator<Item = &Change> {
+    pub(crate) fn releasable(&self) -> impl Iterator<Item = &Change> {
         let mut held = HashSet::new();
         self.0.iter().filter_map(move |(change, wait)| {
             if wait.is_some() || change.after.iter().any(|subject| held.contains(subject)) {
@@ -46,7 +46,7 @@ impl GatedChanges {
     }
 
     /// Applies a filter to the changes that are due.
-    pub(in crate::controller) fn hold(&mut self, mut filter: impl FnMut(&Change) -> Option<Wait>) {
+    pub(crate) fn hold(&mut self, mut filter: impl FnMut(&Change) -> Option<Wait>) {
         for (change, wait) in self.0.iter_mut().filter(|(_, wait)| wait.is_none()) {
             *wait = filter(change);
         }
@@ -61,7 +61,7 @@ impl GatedChanges {
 
     /// Holds each change that must follow a waiting one, and releases the rest. One pass is enough, because a change
     /// follows only earlier ones.
-    pub(in crate::controller) fn resolve(self) -> Release {
+    pub(crate) fn resolve(self) -> Release {
         let mut release = Release::default();
         let mut positions: HashMap<Subject, usize> = HashMap::new();
         for (change, wait) in self.0 {
@@ -84,16 +84,16 @@ impl GatedChanges {
 
 impl Release {
     /// Returns the span of the shortest wait.
-    pub(in crate::controller) fn shortest_span(&self) -> Option<Span> {
+    pub(crate) fn shortest_span(&self) -> Option<Span> {
         self.waiting.iter().map(|(_, wait)| wait.span).max()
     }
 
-    pub(in crate::controller) fn next_deadline(&self) -> Option<MonoTime> {
+    pub(crate) fn next_deadline(&self) -> Option<MonoTime> {
         self.waiting.iter().filter_map(|(_, wait)| wait.until).min()
     }
 
     /// Returns the finding for a wait that only the operator can end.
-    pub(in crate::controller) fn finding(&self) -> Option<Finding> {
+    pub(crate) fn finding(&self) -> Option<Finding> {
         self.waiting.iter().find_map(|(_, wait)| match &wait.reason {
             Reason::UnreachableStore(store) => {
                 let finding = Finding::new(|all| SetDeletionAwaitsStore { daemons: all.places, stores: all.objects });
@@ -104,7 +104,7 @@ impl Release {
     }
 
     /// Returns a finding for each refused variable for which changes wait.
-    pub(in crate::controller) fn variable_findings(&self, idle_policies: &BTreeMap<Name, MonoTime>) -> Vec<Finding> {
+    pub(crate) fn variable_findings(&self, idle_policies: &BTreeMap<Name, MonoTime>) -> Vec<Finding> {
         let mut waiting: BTreeMap<&String, Vec<&Subject>> = BTreeMap::new();
         for (subject, wait) in &self.waiting {
             if let Reason::Change(Subject::Environment(variable)) = &wait.reason {
@@ -129,7 +129,7 @@ impl Release {
     }
 
     /// Returns the producers whose stop waits for a report about them.
-    pub(in crate::controller) fn producers_to_query(&self) -> BTreeSet<Name> {
+    pub(crate) fn producers_to_query(&self) -> BTreeSet<Name> {
         let producers = self.waiting.iter().filter_map(|(subject, wait)| match (subject, &wait.reason) {
             (Subject::ProducerStopped(producer), Reason::LastFetch) => Some(producer.clone()),
             _ => None,
@@ -137,7 +137,7 @@ impl Release {
         producers.collect()
     }
 
-    pub(in crate::controller) fn waits_for(&self, reason: &Reason) -> bool {
+    pub(crate) fn waits_for(&self, reason: &Reason) -> bool {
         self.waiting.iter().any(|(_, wait)| wait.reason == *reason)
     }
 }

@@ -43,7 +43,7 @@ impl Bypass {
 
 /// Delays the corrections of a daemon on which another writer keeps reverting maestro's changes.
 #[derive(Debug, Default)]
-pub(in crate::controller::daemon) struct ConflictBackoff {
+pub(crate) struct ConflictBackoff {
     /// The daemon was last changed by another writer.
     has_foreign_change: bool,
     bypass: Bypass,
@@ -58,33 +58,33 @@ pub(in crate::controller::daemon) struct ConflictBackoff {
 }
 
 impl ConflictBackoff {
-    pub(in crate::controller::daemon) fn on_foreign_change(&mut self) {
+    pub(crate) fn on_foreign_change(&mut self) {
         self.has_foreign_change = true;
     }
 
     /// Records that the daemon matches its desired state, so that no foreign change is left to revert.
-    pub(in crate::controller::daemon) fn on_in_sync(&mut self) {
+    pub(crate) fn on_in_sync(&mut self) {
         self.has_foreign_change = false;
     }
 
     /// Exempts the changes for a new assignment or configuration from the backoff.
-    pub(in crate::controller::daemon) fn arm_bypass(&mut self) {
+    pub(crate) fn arm_bypass(&mut self) {
         self.bypass = Bypass::Armed;
     }
 
     /// Returns whether there is a conflict: maestro has reverted another writer so often that it now delays its
     /// corrections.
-    pub(in crate::controller::daemon) fn is_active(&self) -> bool {
+    pub(crate) fn is_active(&self) -> bool {
         self.corrections > CORRECTION_BACKOFF.free_retries
     }
 
     /// Returns whether the latest changes revert those of another writer.
-    pub(in crate::controller::daemon) fn is_reverting(&self) -> bool {
+    pub(crate) fn is_reverting(&self) -> bool {
         self.is_reverting
     }
 
     /// Returns when the conflict ends unless the other writer continues it.
-    pub(in crate::controller::daemon) fn next_deadline(&self) -> Option<MonoTime> {
+    pub(crate) fn next_deadline(&self) -> Option<MonoTime> {
         if !self.is_active() {
             return None;
         }
@@ -92,7 +92,7 @@ impl ConflictBackoff {
     }
 
     /// Ends a conflict that has timed out. Returns whether it did.
-    pub(in crate::controller::daemon) fn expire(&mut self, now: MonoTime) -> bool {
+    pub(crate) fn expire(&mut self, now: MonoTime) -> bool {
         let has_ended = self.next_deadline().is_some_and(|deadline| deadline <= now);
         if has_ended {
             self.corrections = 0;
@@ -138,7 +138,7 @@ impl ConflictBackoff {
         if self.is_delaying { self.correction_at } else { None }
     }
 
-    pub(in crate::controller::daemon) fn finding(&self) -> Option<Finding> {
+    pub(crate) fn finding(&self) -> Option<Finding> {
         if !self.is_active() {
             return None;
         }

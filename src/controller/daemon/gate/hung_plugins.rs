@@ -24,7 +24,7 @@ const HANG_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Tracks the plugins of one daemon whose changes are withheld.
 #[derive(Debug, Default)]
-pub(in crate::controller::daemon) struct HungPluginGuard {
+pub(crate) struct HungPluginGuard {
     /// The plugins with a pending `stop`, and since when it is pending.
     pending_stops: LiteMap<Name, MonoTime>,
     /// The plugins that get no changes because they hang.
@@ -34,16 +34,16 @@ pub(in crate::controller::daemon) struct HungPluginGuard {
 }
 
 impl HungPluginGuard {
-    pub(in crate::controller::daemon) fn has_hung_plugins(&self) -> bool {
+    pub(crate) fn has_hung_plugins(&self) -> bool {
         !self.hung.is_empty()
     }
 
     /// Returns whether the last observation does not show if a plugin hangs. The caller must then request another.
-    pub(in crate::controller::daemon) fn awaits_observation(&self) -> bool {
+    pub(crate) fn awaits_observation(&self) -> bool {
         self.awaits_observation
     }
 
-    pub(in crate::controller::daemon) fn findings(&self) -> impl Iterator<Item = Finding> {
+    pub(crate) fn findings(&self) -> impl Iterator<Item = Finding> {
         // Changes without `stop` only repeat commands that the daemon has probably had.
         self.hung.iter().filter(|plugin| self.pending_stops.contains_key(*plugin)).map(|plugin| {
             let plugin = plugin.clone();

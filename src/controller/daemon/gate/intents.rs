@@ -19,7 +19,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The intents of one daemon. Few daemons have any.
 #[derive(Debug, Default)]
-pub(in crate::controller::daemon) struct Intents(Option<Box<Pending>>);
+pub(crate) struct Intents(Option<Box<Pending>>);
 
 #[derive(Debug)]
 struct Pending {
@@ -81,34 +81,34 @@ impl Intents {
     }
 
     /// Returns whether the daemon's record must be written now, and the write confirmed.
-    pub(in crate::controller::daemon) fn take_request(&mut self, now: MonoTime) -> bool {
+    pub(crate) fn take_request(&mut self, now: MonoTime) -> bool {
         let pending = self.0.as_mut().filter(|pending| !pending.is_saved);
         let due = pending.filter(|pending| pending.next_request_at().is_none_or(|time| time <= now));
         due.map(|pending| pending.requested_at = Some(now)).is_some()
     }
 
     /// Records that the checkpoint has the record that was requested at `requested_at`.
-    pub(in crate::controller::daemon) fn on_saved(&mut self, requested_at: MonoTime) {
+    pub(crate) fn on_saved(&mut self, requested_at: MonoTime) {
         if let Some(pending) = &mut self.0 {
             pending.is_saved |= requested_at >= pending.since;
         }
     }
 
     /// Returns the record for the checkpoint.
-    pub(in crate::controller::daemon) fn apply_to(&self, mut record: LastApplied) -> LastApplied {
+    pub(crate) fn apply_to(&self, mut record: LastApplied) -> LastApplied {
         for (entry, is_first_load) in self.0.iter().flat_map(|pending| &pending.entries).cloned() {
             if is_first_load { record.mark_loading(entry) } else { record.mark_begun(entry) }
         }
         record
     }
 
-    pub(in crate::controller::daemon) fn finding(&self, now: MonoTime) -> Option<Finding> {
+    pub(crate) fn finding(&self, now: MonoTime) -> Option<Finding> {
         let overdue = self.unsaved().filter(|pending| !pending.held.is_empty() && self.is_overdue(now))?;
         let finding = Finding::new(|all| ReloadNeedsCheckpoint { daemons: all.places, plugins: all.objects });
         Some(finding.with_objects(overdue.held.iter().cloned().collect()))
     }
 
-    pub(in crate::controller::daemon) fn is_overdue(&self, now: MonoTime) -> bool {
+    pub(crate) fn is_overdue(&self, now: MonoTime) -> bool {
         self.unsaved().is_some_and(|pending| now >= pending.since + WRITE_TIMEOUT)
     }
 

@@ -10,11 +10,11 @@ use crate::util::Name;
 
 /// The reasons of the previous reconciliation. Empty unless debug messages are enabled.
 #[derive(Debug, Default)]
-pub(in crate::controller::daemon) struct WaitLog(BTreeMap<Subject, Reason>);
+pub(crate) struct WaitLog(BTreeMap<Subject, Reason>);
 
 impl WaitLog {
     /// Logs one line for all changes with the same new reason, because an aggregator may have thousands.
-    pub(in crate::controller::daemon) fn update(&mut self, daemon: &Name, waiting: &[(Subject, Wait)]) {
+    pub(crate) fn update(&mut self, daemon: &Name, waiting: &[(Subject, Wait)]) {
         if !enabled!(Level::DEBUG) {
             return;
         }

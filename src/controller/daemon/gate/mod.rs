@@ -34,11 +34,11 @@ mod succession;
 mod ticks;
 mod wait;
 
-pub(in crate::controller) use self::changes::GatedChanges;
+pub(crate) use self::changes::GatedChanges;
 pub(super) use self::context::GateContext;
-pub(in crate::controller) use self::succession::Rescheduled;
+pub(crate) use self::succession::Rescheduled;
 pub(super) use self::succession::has_other_offset;
-pub(in crate::controller) use self::wait::{Reason, Span, Wait};
+pub(crate) use self::wait::{Reason, Span, Wait};
 
 pub(super) use self::conflicts::ConflictBackoff;
 use self::hung_plugins::HungPluginGuard;

@@ -39,7 +39,7 @@ const STABLE_PERIOD: Duration = Duration::from_secs(10);
 
 /// The last attempt to change each object of a daemon.
 #[derive(Debug, Default)]
-pub(in crate::controller::daemon) struct Retries {
+pub(crate) struct Retries {
     attempts: LiteMap<Subject, Box<Attempt>>,
 }
 
@@ -188,13 +188,13 @@ impl RefusedChange<'_> {
 
 impl Retries {
     /// Returns the reported refusals of the changes that are still needed.
-    pub(in crate::controller::daemon) fn refusals(&self) -> impl Iterator<Item = (&Subject, &Refusal)> {
+    pub(crate) fn refusals(&self) -> impl Iterator<Item = (&Subject, &Refusal)> {
         let needed = self.attempts.iter().filter(|(_, attempt)| attempt.is_needed);
         needed.filter_map(|(subject, attempt)| Some((subject, &attempt.reported.as_ref()?.refusal)))
     }
 
     /// Returns the changes that the daemon keeps accepting without effect, each with its first command.
-    pub(in crate::controller::daemon) fn ineffective(&self) -> impl Iterator<Item = (&Subject, &Command)> {
+    pub(crate) fn ineffective(&self) -> impl Iterator<Item = (&Subject, &Command)> {
         self.attempts
             .iter()
             .filter(|(_, attempt)| attempt.is_needed && attempt.was_accepted && attempt.is_exhausted())
@@ -202,7 +202,7 @@ impl Retries {
     }
 
     /// Returns whether the daemon has accepted a start of producers that it still needs.
-    pub(in crate::controller::daemon) fn has_ignored_start(&self) -> bool {
+    pub(crate) fn has_ignored_start(&self) -> bool {
         self.attempts.iter().any(|(subject, attempt)| {
             matches!(subject, Subject::ProducersStarted(_) | Subject::ProducerTimers(_))
                 && attempt.is_needed
@@ -211,7 +211,7 @@ impl Retries {
     }
 
     /// Ends the backoff of the boosts whose removal has waited for a fetch from a source that was down.
-    pub(in crate::controller::daemon) fn on_source_returned(&mut self, now: MonoTime) {
+    pub(crate) fn on_source_returned(&mut self, now: MonoTime) {
         for (subject, attempt) in self.attempts.iter_mut() {
             if matches!(subject, Subject::Boost(_)) && !attempt.was_accepted {
                 attempt.retry_at = attempt.retry_at.min(now + INITIAL_RETRY_DELAY);
@@ -227,7 +227,7 @@ impl Retries {
     }
 
     /// Allows all changes immediately. Reported refusals are kept, so that their end is reported too.
-    pub(in crate::controller::daemon) fn on_daemon_up(&mut self, now: MonoTime) {
+    pub(crate) fn on_daemon_up(&mut self, now: MonoTime) {
         self.attempts.retain(|_, attempt| attempt.reported.is_some());
         for (_, attempt) in self.attempts.iter_mut() {
             attempt.steps_hash = 0;
@@ -254,7 +254,7 @@ impl Retries {
 
     /// Forgets the changes that have not been needed for a while. A change that is needed again sooner
     /// keeps its backoff.
-    pub(in crate::controller::daemon) fn expire(&mut self, now: MonoTime) {
+    pub(crate) fn expire(&mut self, now: MonoTime) {
         self.attempts.retain(|_, attempt| {
             attempt.is_needed || attempt.reported.is_some() || now < attempt.retry_at + REFUSAL_RETENTION
         });
@@ -265,7 +265,7 @@ impl Retries {
     }
 
     /// Returns the ends of the refusals whose changes are no longer needed.
-    pub(in crate::controller::daemon) fn take_endings(&mut self, daemon: &Name, now: MonoTime) -> Vec<ClusterEvent> {
+    pub(crate) fn take_endings(&mut self, daemon: &Name, now: MonoTime) -> Vec<ClusterEvent> {
         let mut endings = Vec::new();
         for (subject, attempt) in self.attempts.iter_mut() {
             if attempt.refusal_ends_at().is_some_and(|end| end <= now) {
@@ -276,7 +276,7 @@ impl Retries {
         endings
     }
 
-    pub(in crate::controller::daemon) fn next_ending(&self) -> Option<MonoTime> {
+    pub(crate) fn next_ending(&self) -> Option<MonoTime> {
         self.attempts.values().filter_map(|attempt| attempt.refusal_ends_at()).min()
     }
 
@@ -295,7 +295,7 @@ impl Retries {
     }
 
     /// Records the result of a change, here and in `last_applied`. Returns an event if the operator needs one.
-    pub(in crate::controller::daemon) fn record_result(
+    pub(crate) fn record_result(
         &mut self,
         daemon: &Name,
         change: &Change,

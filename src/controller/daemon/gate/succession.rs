@@ -22,7 +22,7 @@ const MAX_INTERVALS: u32 = 5;
 
 /// Since when some aggregators have been running updaters with the configured offsets.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::controller) enum Rescheduled {
+pub(crate) enum Rescheduled {
     /// There is nothing to wait for.
     #[default]
     Always,
@@ -75,7 +75,7 @@ fn old_offset_needed_for(
 }
 
 /// Returns whether two updaters pull at the same interval, but at different moments.
-pub(in crate::controller::daemon) fn has_other_offset(found: &ObservedUpdater, wanted: &Updater) -> bool {
+pub(crate) fn has_other_offset(found: &ObservedUpdater, wanted: &Updater) -> bool {
     let Some(ticks) = ticks_of(wanted).filter(|_| wanted.mode == UpdaterMode::Pull) else { return false };
     found.mode == UpdaterMode::Pull
         && found.interval_us.unsigned_abs() == ticks.interval_us

@@ -28,7 +28,7 @@ const MAX_PRIORITY: Duration = SETTLING_TIME;
 
 /// The state of the stops that have priority over boosts.
 #[derive(Debug, Default)]
-pub(in crate::controller::daemon) struct StopPriority {
+pub(crate) struct StopPriority {
     /// Since when a stop has been due.
     since: Option<MonoTime>,
     /// When the daemon was last known to run a boost.
@@ -37,7 +37,7 @@ pub(in crate::controller::daemon) struct StopPriority {
 
 impl StopPriority {
     /// Returns until when boosts must not run, because one of the producers `to_stop` can be stopped now.
-    pub(in crate::controller::daemon) fn boosts_suspended_until<'a>(
+    pub(crate) fn boosts_suspended_until<'a>(
         &mut self,
         mut to_stop: impl Iterator<Item = &'a Name>,
         context: GateContext<'_>,

@@ -7,7 +7,7 @@ use crate::util::{MonoTime, Name};
 
 /// The reason why a change is not sent yet.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::controller) enum Reason {
+pub(crate) enum Reason {
     /// The plugin of a storage policy has not accepted its configuration.
     StoreConfig,
     /// The last observation does not show whether a sampler plugin hangs.
@@ -67,7 +67,7 @@ impl fmt::Display for Reason {
 
 /// How long a wait may take, which decides what else the daemon's reconciler does meanwhile.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::controller) enum Span {
+pub(crate) enum Span {
     /// Perhaps for ever. The daemon counts as configured without the change.
     Indefinite,
     /// Up to minutes. The daemon is polled and reported on as usual.
@@ -77,15 +77,15 @@ pub(in crate::controller) enum Span {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::controller) struct Wait {
-    pub(in crate::controller) reason: Reason,
+pub(crate) struct Wait {
+    pub(crate) reason: Reason,
     pub(super) span: Span,
     /// When to try again; `None` if an event ends the wait, and leads to a reconciliation.
     pub(super) until: Option<MonoTime>,
 }
 
 impl Wait {
-    pub(in crate::controller) fn new(reason: Reason, span: Span, until: impl Into<Option<MonoTime>>) -> Wait {
+    pub(crate) fn new(reason: Reason, span: Span, until: impl Into<Option<MonoTime>>) -> Wait {
         Wait { reason, span, until: until.into() }
     }
 }

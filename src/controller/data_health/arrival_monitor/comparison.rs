@@ -24,7 +24,7 @@ use crate::ldmsd::observation::ObservedUpdater;
 use crate::util::Name;
 
 /// The metric sets that have reached a group, by set name.
-pub(in crate::controller) type ArrivedSets = BTreeMap<Arc<str>, Arrived>;
+pub(crate) type ArrivedSets = BTreeMap<Arc<str>, Arrived>;
 
 #[derive(Default)]
 pub(super) struct Comparison {
@@ -154,10 +154,7 @@ fn demand<'a>(state: &'a ClusterState, aggregator: &Name, policy: &StoragePolicy
 }
 
 /// Returns the metric sets of each aggregator of a group that has responded to a survey.
-pub(in crate::controller) fn surveyed_copies<'a>(
-    state: &'a ClusterState,
-    group: &Name,
-) -> Vec<(&'a Name, &'a SetCopies)> {
+pub(crate) fn surveyed_copies<'a>(state: &'a ClusterState, group: &Name) -> Vec<(&'a Name, &'a SetCopies)> {
     state
         .members(group)
         .iter()

@@ -31,7 +31,7 @@ pub(super) struct PolicyFacts {
 
 /// A step that adds to the facts about an aggregator.
 #[derive(Debug)]
-pub(in crate::controller) enum Inquiry {
+pub(crate) enum Inquiry {
     LookUp { set: Arc<str> },
     PollPolicies,
     RecordFirstDigest { policy: Name, digest: u64 },

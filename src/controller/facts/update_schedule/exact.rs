@@ -15,7 +15,7 @@ use crate::util::{Name, WallTime};
 /// The ticks on which the moves of one group rely. Only *exact* updaters have any: those that are in step with their
 /// sources.
 #[derive(Debug)]
-pub(in crate::controller) struct ExactTiming {
+pub(crate) struct ExactTiming {
     /// When each exact updater of the group fetches.
     fetches: BTreeMap<Name, Ticks>,
     /// For each exact updater, the ticks of the other levels from the first storing one on, whose first fetches depend on
@@ -32,12 +32,12 @@ pub(in crate::controller) struct ExactTiming {
     /// When the fastest sources of each updater, exact or not, replace the sample that they offer.
     replacements: BTreeMap<Name, Ticks>,
     /// The number of levels on the longest path through this group.
-    pub(in crate::controller) levels: u32,
+    pub(crate) levels: u32,
 }
 
 impl ExactTiming {
     /// The timing of a group without exact updaters.
-    pub(in crate::controller) const NONE: ExactTiming = ExactTiming {
+    pub(crate) const NONE: ExactTiming = ExactTiming {
         fetches: BTreeMap::new(),
         stored_with: BTreeMap::new(),
         leading: BTreeSet::new(),
@@ -103,41 +103,41 @@ impl ExactTiming {
     }
 
     /// Returns when an updater fetches; `None` if only the daemon knows that.
-    pub(in crate::controller) fn fetch_ticks(&self, updater: &Updater) -> Option<Ticks> {
+    pub(crate) fn fetch_ticks(&self, updater: &Updater) -> Option<Ticks> {
         self.fetches.get(&updater.name).copied().or_else(|| ticks_of(updater))
     }
 
     /// Returns when a sample that an updater has not fetched is lost; `None` if only the daemon knows that.
-    pub(in crate::controller) fn replacement_ticks(&self, updater: &Updater) -> Option<Ticks> {
+    pub(crate) fn replacement_ticks(&self, updater: &Updater) -> Option<Ticks> {
         self.replacements.get(&updater.name).copied().or_else(|| Ticks::of(Some(&updater.interval), None))
     }
 
     /// Returns the shortest time between two samples that reach the group; `None` if it is unknown.
-    pub(in crate::controller) fn shortest_interval(&self) -> Option<Duration> {
+    pub(crate) fn shortest_interval(&self) -> Option<Duration> {
         self.replacements.values().map(|ticks| ticks.interval()).min()
     }
 
     /// Returns the missed tick of an updater's sets, whose old copies have served all ticks up to `served_until`.
     /// Returns `None` if the new copies need not, or cannot, wait for it.
-    pub(in crate::controller) fn missed_tick(&self, updater: &Updater, served_until: WallTime) -> Option<WallTime> {
+    pub(crate) fn missed_tick(&self, updater: &Updater, served_until: WallTime) -> Option<WallTime> {
         let all = self.stored_with.get(&updater.name)?.iter().chain([self.fetches.get(&updater.name)?]);
         all.map(|ticks| ticks.next_after(served_until)).min()
     }
 
     /// Returns whether every exact updater has had a tick between `time` and `now`.
-    pub(in crate::controller) fn has_ticked_since(&self, time: WallTime, now: WallTime) -> bool {
+    pub(crate) fn has_ticked_since(&self, time: WallTime, now: WallTime) -> bool {
         self.fetches.values().all(|ticks| ticks.next_after(time) <= now)
     }
 
     /// Returns the first tick of an exact updater after `time`.
-    pub(in crate::controller) fn next_fetch(&self, updater: &Updater, time: WallTime) -> Option<WallTime> {
+    pub(crate) fn next_fetch(&self, updater: &Updater, time: WallTime) -> Option<WallTime> {
         Some(self.fetches.get(&updater.name)?.next_after(time))
     }
 
     /// Returns whether a new owner leaves the lookup of moving sets to a regular tick, because a temporary updater would
     /// store a sample twice or would save no time. Groups with subscriptions need a short overlap more, because the
     /// overlap doubles their messages.
-    pub(in crate::controller) fn hands_over_at_ticks(&self, group: &AggregatorGroup) -> bool {
+    pub(crate) fn hands_over_at_ticks(&self, group: &AggregatorGroup) -> bool {
         let is_fast = self.leading.iter().all(|ticks| ticks.interval() <= MAX_FAST_INTERVAL);
         self.downstream.is_some()
             && (!self.stored_with.is_empty() || self.has_auto_downstream || is_fast)
@@ -146,7 +146,7 @@ impl ExactTiming {
 
     /// Returns the wait until producers can be started so that a tick of each leading updater looks all of them up, and none
     /// fetches them before the slowest has done that.
-    pub(in crate::controller) fn until_start(&self, now: WallTime) -> Duration {
+    pub(crate) fn until_start(&self, now: WallTime) -> Duration {
         let Some(slowest) = self.lookups.iter().max_by_key(|ticks| ticks.interval()) else { return Duration::ZERO };
         let shortest = self.lookups.iter().map(|ticks| ticks.interval()).fold(slowest.interval(), Duration::min);
         let lookup_at = slowest.next_after(now + CONNECT_TIME + TICK_MARGIN);
@@ -155,7 +155,7 @@ impl ExactTiming {
 
     /// Returns the last tick that the previous owner must serve, if the sets have been ready on the new owner since
     /// `ready_at`. The regular updaters of the new owner fetch all later samples.
-    pub(in crate::controller) fn last_tick_to_serve(&self, ready_at: WallTime) -> Option<WallTime> {
+    pub(crate) fn last_tick_to_serve(&self, ready_at: WallTime) -> Option<WallTime> {
         let downstream = self.downstream.as_ref()?;
         let last_ticks = self.leading.iter().flat_map(|own| {
             let last_own = own.next_after(ready_at + SETTLING_TIME + FETCH_TIME) - own.interval();

@@ -22,7 +22,7 @@ use crate::util::{Name, WallTime};
 
 /// The updaters of one group whose intervals maestro knows. Without any, each duration is zero.
 #[derive(Debug)]
-pub(in crate::controller) struct Intervals(Vec<TimedUpdater>);
+pub(crate) struct Intervals(Vec<TimedUpdater>);
 
 #[derive(Debug)]
 struct TimedUpdater {
@@ -149,23 +149,18 @@ impl Intervals {
     }
 
     /// Returns how long an aggregator can stand still before it loses a sample of its fastest sets.
-    pub(in crate::controller) fn first_loss_after(&self) -> Duration {
+    pub(crate) fn first_loss_after(&self) -> Duration {
         self.all_ticks().map(Ticks::interval).min().unwrap_or_default()
     }
 
     /// Returns the time in which each updater has gone through all its sets.
-    pub(in crate::controller) fn all_arrived_after(&self) -> Duration {
+    pub(crate) fn all_arrived_after(&self) -> Duration {
         self.0.iter().map(|updater| updater.ticks.interval()).max().unwrap_or_default()
     }
 
     /// Returns when the fastest updater that selects a set fetches it, from `producer` or from any. `sampled` is the
     /// set's sampling interval. A set that none selects may be in a set group of any updater, so the slowest counts.
-    pub(in crate::controller) fn due(
-        &self,
-        producer: Option<&Name>,
-        set: SetIdentity<'_>,
-        sampled: Option<Duration>,
-    ) -> Option<Due> {
+    pub(crate) fn due(&self, producer: Option<&Name>, set: SetIdentity<'_>, sampled: Option<Duration>) -> Option<Due> {
         let fastest =
             self.selecting(producer, set).map(|updater| updater.due(sampled)).min_by_key(|due| due.ticks.interval());
         fastest.or_else(|| Some(self.0.iter().max_by_key(|updater| updater.ticks.interval())?.due(sampled)))
@@ -173,7 +168,7 @@ impl Intervals {
 
     /// Returns the time until a regular tick has looked up the first of some sets. If no updater selects one, the fastest
     /// updater counts.
-    pub(in crate::controller) fn first_lookup_after<'s>(
+    pub(crate) fn first_lookup_after<'s>(
         &self,
         producer: Option<&Name>,
         sets: impl IntoIterator<Item = SetIdentity<'s>>,
@@ -184,7 +179,7 @@ impl Intervals {
     }
 
     /// Returns each schedule on which the sets of a schema may be fetched. An empty schema stands for any.
-    pub(in crate::controller) fn ticks_for_schema(&self, schema: &str, sampled: Option<Duration>) -> Vec<Ticks> {
+    pub(crate) fn ticks_for_schema(&self, schema: &str, sampled: Option<Duration>) -> Vec<Ticks> {
         let selecting =
             self.0.iter().filter(|updater| updater.coverage.as_ref().is_none_or(|all| all.may_fetch_schema(schema)));
         if sampled.is_some() {
@@ -196,30 +191,30 @@ impl Intervals {
 
     /// Returns how long the work of a tick in `period` may take: the longest interval that has one there, or otherwise the
     /// shortest of all.
-    pub(in crate::controller) fn time_for_tick_in(&self, period: Range<WallTime>) -> Duration {
+    pub(crate) fn time_for_tick_in(&self, period: Range<WallTime>) -> Duration {
         let ticking = self.all_ticks().filter(|ticks| ticks.next_after(period.start) < period.end);
         ticking.map(Ticks::interval).fold(self.first_loss_after(), Duration::max)
     }
 
     /// Returns the time in which each leading updater ticks.
-    pub(in crate::controller) fn leading_interval(&self) -> Duration {
+    pub(crate) fn leading_interval(&self) -> Duration {
         let leading = self.0.iter().filter(|updater| !updater.is_trailing);
         leading.map(|updater| updater.ticks.interval()).max().unwrap_or_default()
     }
 
-    pub(in crate::controller) fn has_trailing(&self) -> bool {
+    pub(crate) fn has_trailing(&self) -> bool {
         self.0
             .iter()
             .any(|updater| updater.is_trailing || !updater.slow_sets.is_empty() || updater.hints != Hints::Known)
     }
 
     /// Returns whether an `auto` updater follows plugins that the configuration does not describe, and that may be slow.
-    pub(in crate::controller) fn has_unknown_hints(&self) -> bool {
+    pub(crate) fn has_unknown_hints(&self) -> bool {
         self.0.iter().any(|updater| updater.hints == Hints::Unknown)
     }
 
     /// Returns whether only the ticks of an unknown hint look a set up.
-    pub(in crate::controller) fn follows_unknown_hint(&self, producer: &Name, set: SetIdentity<'_>) -> bool {
+    pub(crate) fn follows_unknown_hint(&self, producer: &Name, set: SetIdentity<'_>) -> bool {
         let mut selecting = self.selecting(Some(producer), set).peekable();
         selecting.peek().is_some() && selecting.all(|updater| updater.follows_unknown_hint(set))
     }
@@ -229,12 +224,7 @@ impl Intervals {
     }
 
     /// Returns whether a set trails in each updater that fetches it. [`SlowSets`] do so only if `slow_sets_may_trail`.
-    pub(in crate::controller) fn is_trailing(
-        &self,
-        producer: &Name,
-        set: SetIdentity<'_>,
-        slow_sets_may_trail: bool,
-    ) -> bool {
+    pub(crate) fn is_trailing(&self, producer: &Name, set: SetIdentity<'_>, slow_sets_may_trail: bool) -> bool {
         let mut selecting = self.selecting(Some(producer), set).peekable();
         selecting.peek().is_some()
             && selecting.all(|updater| updater.is_trailing || (slow_sets_may_trail && updater.slow_sets.contains(set)))

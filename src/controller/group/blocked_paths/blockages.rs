@@ -17,7 +17,7 @@ use crate::controller::group::state::GroupState;
 use crate::util::{MonoTime, Name};
 
 #[derive(Debug, Default)]
-pub(in crate::controller::group) struct Blockages {
+pub(crate) struct Blockages {
     pub(super) current: BTreeMap<Name, Blockage>,
     /// The blockages whose end has yet to be reported.
     pub(super) ended: Vec<Interruption>,
@@ -190,7 +190,7 @@ impl Blockages {
     }
 
     /// Returns the producers that deliver nothing, although their owners have had the time to reach them.
-    pub(in crate::controller::group) fn unreached(&self, now: MonoTime) -> impl Iterator<Item = &Name> {
+    pub(crate) fn unreached(&self, now: MonoTime) -> impl Iterator<Item = &Name> {
         self.current.keys().filter(move |producer| self.is_unreached(producer, now))
     }
 
@@ -208,14 +208,14 @@ impl Blockages {
     }
 
     /// Returns since when a producer has been losing its samples, through all reconnections and moves.
-    pub(in crate::controller::group) fn since(&self, producer: &Name) -> Option<MonoTime> {
+    pub(crate) fn since(&self, producer: &Name) -> Option<MonoTime> {
         let blockage = self.current.get(producer).filter(|each| !each.is_on_probation())?;
         let has_moved = blockage.peer_state == PeerState::Off || blockage.scouting.has_begun();
         (blockage.is_serious() || has_moved).then_some(blockage.since)
     }
 
     /// Returns whether a producer's own link is the likely fault, because it has failed on a member that reaches others.
-    pub(in crate::controller::group) fn points_to_source(&self, producer: &Name, context: PlanContext<'_>) -> bool {
+    pub(crate) fn points_to_source(&self, producer: &Name, context: PlanContext<'_>) -> bool {
         self.current.get(producer).is_some_and(|each| {
             let mut tried = each.failed.keys().chain([each.sender()]);
             tried.any(|member| paths::delivering(context, member).next().is_some())

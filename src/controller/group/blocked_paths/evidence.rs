@@ -15,7 +15,7 @@ use crate::controller::group::plan::PlanContext;
 use crate::util::Name;
 
 #[derive(Debug, Clone, Copy, Default)]
-pub(in crate::controller::group) struct Evidence {
+pub(crate) struct Evidence {
     /// The neighbor responds to maestro.
     pub(super) responds: bool,
     /// The neighbor has `maestro_comm`.
@@ -30,7 +30,7 @@ pub(in crate::controller::group) struct Evidence {
 
 impl Evidence {
     /// `connection` is the started producer between the owner and `peer`.
-    pub(in crate::controller::group) fn gather(
+    pub(crate) fn gather(
         context: PlanContext<'_>,
         peer: Option<&Name>,
         connection: Option<&ProducerView>,
@@ -57,7 +57,7 @@ impl Evidence {
         self.is_silent() && !self.was_connected
     }
 
-    pub(in crate::controller::group) fn is_unmanaged_and_unconnected(self) -> bool {
+    pub(crate) fn is_unmanaged_and_unconnected(self) -> bool {
         !self.is_managed && self.is_unconnected
     }
 }

@@ -52,7 +52,7 @@ use crate::util::{MonoTime, Name};
 
 impl GroupPlanner {
     /// Records which paths are blocked, which can change without a plan. Returns whether the group needs one.
-    pub(in crate::controller) fn check_paths(&mut self, context: PlanContext<'_>) -> bool {
+    pub(crate) fn check_paths(&mut self, context: PlanContext<'_>) -> bool {
         let (has_blockages, unfollowed) = self.blockages.update(&mut self.state, context);
         self.stay_log.record(unfollowed, &self.state);
         trials::update(&mut self.state, context) || has_blockages || surplus_sources::need_plan(&self.state, context)
@@ -73,25 +73,22 @@ impl GroupPlanner {
         self.stay_log.record(stays, &self.state);
     }
 
-    pub(in crate::controller) fn take_interruptions(
-        &mut self,
-        is_due: impl Fn(&Interruption) -> bool,
-    ) -> Vec<Interruption> {
+    pub(crate) fn take_interruptions(&mut self, is_due: impl Fn(&Interruption) -> bool) -> Vec<Interruption> {
         self.blockages.ended.extract_if(.., |each| is_due(each)).collect()
     }
 
-    pub(in crate::controller) fn path_findings(&self, context: PlanContext<'_>) -> Vec<Finding> {
+    pub(crate) fn path_findings(&self, context: PlanContext<'_>) -> Vec<Finding> {
         trials::findings(&self.state, context)
     }
 
     /// Lets the next plan try an aggregator that has failed to take or to deliver producers.
-    pub(in crate::controller) fn allow_trial(&mut self, aggregator: &Name, now: MonoTime) {
+    pub(crate) fn allow_trial(&mut self, aggregator: &Name, now: MonoTime) {
         self.state.failed.allow_trial(aggregator, now);
         self.blockages.request_scouts(aggregator);
     }
 
     /// Returns what the checkpoint should say about a member; `None` before the first plan.
-    pub(in crate::controller) fn blocked_paths(&self, member: &Name) -> Option<BlockedPaths> {
+    pub(crate) fn blocked_paths(&self, member: &Name) -> Option<BlockedPaths> {
         let bypassed = self.state.failed.detours.of(member).into_iter().flat_map(|detour| &detour.peers);
         self.is_placed().then(|| BlockedPaths::new(self.blockages.stuck_on(member), bypassed))
     }

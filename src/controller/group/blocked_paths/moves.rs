@@ -36,7 +36,7 @@ const SURVEY_PERIOD: Duration = Duration::from_secs(120);
 
 impl Blockages {
     /// Gives each producer whose owner has had its turn to another member.
-    pub(in crate::controller::group) fn move_overdue(
+    pub(crate) fn move_overdue(
         &mut self,
         state: &mut GroupState,
         context: PlanContext<'_>,
@@ -124,7 +124,7 @@ impl Blockages {
         self.current.values().any(|blockage| blockage.next_move_at(context, &cuts).is_ok())
     }
 
-    pub(in crate::controller::group) fn next_survey_at(&self, now: MonoTime) -> Option<MonoTime> {
+    pub(crate) fn next_survey_at(&self, now: MonoTime) -> Option<MonoTime> {
         let is_new = |blockage: &Blockage| blockage.blocked_since().is_some() && now < blockage.since + SURVEY_PERIOD;
         self.current.values().any(is_new).then(|| now + SURVEY_INTERVAL)
     }

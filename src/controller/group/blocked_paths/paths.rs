@@ -17,14 +17,13 @@ use crate::util::{MonoTime, Name};
 pub(super) const MAX_RETRY_PAUSE: Duration = Duration::from_secs(64);
 /// After an outage, a daemon has advertised itself again within this time: one pause of TCP, and a restart of its
 /// advertiser.
-pub(in crate::controller::group) const ADVERTISEMENT_TIME: Duration =
-    MAX_RETRY_PAUSE.saturating_add(Duration::from_secs(26));
+pub(crate) const ADVERTISEMENT_TIME: Duration = MAX_RETRY_PAUSE.saturating_add(Duration::from_secs(26));
 /// A collector that has been connecting for this long is not merely starting.
 const ISOLATION_TIME: Duration = Duration::from_secs(10);
 
 /// The state of one connection, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::controller::group) enum Passage {
+pub(crate) enum Passage {
     Blocked,
     Undecided,
     /// Whatever is missing has another cause, such as a hung plugin.
@@ -33,10 +32,10 @@ pub(in crate::controller::group) enum Passage {
 
 /// The connection over which a downstream aggregator collects from a member.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::controller::group) struct Outlet<'a> {
+pub(crate) struct Outlet<'a> {
     pub(super) collector: &'a Name,
     /// `None` while an earlier attempt to connect keeps the collector from starting the producer.
-    pub(in crate::controller::group) view: Option<&'a ProducerView>,
+    pub(crate) view: Option<&'a ProducerView>,
     pub(super) passage: Passage,
 }
 
@@ -45,7 +44,7 @@ pub(super) struct Path<'a> {
     pub(super) passage: Passage,
     /// The neighbor and the connection at which `passage` was found.
     pub(super) peer: &'a Name,
-    pub(in crate::controller::group) view: Option<&'a ProducerView>,
+    pub(crate) view: Option<&'a ProducerView>,
     /// A fetch over that connection hangs, or is overdue on a stalled aggregator.
     pub(super) is_stuck: bool,
 }
@@ -82,12 +81,7 @@ impl<'a> Path<'a> {
 }
 
 /// Judges the connection from an aggregator to the daemon `source`; `None` unless it is meant to carry samples.
-pub(in crate::controller::group) fn judge(
-    context: PlanContext<'_>,
-    aggregator: &Name,
-    producer: &Name,
-    source: &Name,
-) -> Option<Passage> {
+pub(crate) fn judge(context: PlanContext<'_>, aggregator: &Name, producer: &Name, source: &Name) -> Option<Passage> {
     let view = context.views.running(aggregator, producer)?;
     // A set that lacks memory or an updater, or whose name is taken, stays before its lookup instead.
     let is_looking_up = || {
@@ -108,7 +102,7 @@ pub(in crate::controller::group) fn judge(
 }
 
 /// Returns the connection to the downstream group that is worst off; `None` if no group collects from the member.
-pub(in crate::controller::group) fn outlet<'a>(context: PlanContext<'a>, member: &Name) -> Option<Outlet<'a>> {
+pub(crate) fn outlet<'a>(context: PlanContext<'a>, member: &Name) -> Option<Outlet<'a>> {
     let best_of_group = |(group, producer): &'a (Name, Name)| {
         let outlet = |collector: &'a Name| {
             if is_stopping(context, collector, producer) && context.views.is_starting(collector, producer) {
@@ -125,32 +119,29 @@ pub(in crate::controller::group) fn outlet<'a>(context: PlanContext<'a>, member:
 }
 
 /// A producer cannot stop, or start again, while an attempt to connect hangs. That can take two minutes.
-pub(in crate::controller::group) fn is_stopping(context: PlanContext<'_>, aggregator: &Name, producer: &Name) -> bool {
+pub(crate) fn is_stopping(context: PlanContext<'_>, aggregator: &Name, producer: &Name) -> bool {
     let found = context.views.observed(aggregator).and_then(|observed| observed.producers.get(producer));
     found.is_some_and(|found| found.state == ProducerState::Stopping)
 }
 
-pub(in crate::controller::group) fn blocked_collector<'a>(
-    context: PlanContext<'a>,
-    aggregator: &Name,
-) -> Option<&'a Name> {
+pub(crate) fn blocked_collector<'a>(context: PlanContext<'a>, aggregator: &Name) -> Option<&'a Name> {
     outlet(context, aggregator).filter(|outlet| outlet.passage == Passage::Blocked).map(|outlet| outlet.collector)
 }
 
 /// Returns whether no sample of a member can reach a store, because all its collectors keep failing to connect.
-pub(in crate::controller::group) fn is_isolated(context: PlanContext<'_>, member: &Name) -> bool {
+pub(crate) fn is_isolated(context: PlanContext<'_>, member: &Name) -> bool {
     context.group.stores.is_empty() && has_lost_collectors(context, member)
 }
 
 /// Returns whether all collectors of a member of any group keep failing to connect.
-pub(in crate::controller::group) fn has_lost_collectors(context: PlanContext<'_>, member: &Name) -> bool {
+pub(crate) fn has_lost_collectors(context: PlanContext<'_>, member: &Name) -> bool {
     let views = collectors(context.site, member).filter_map(|(name, producer)| context.views.running(name, producer));
     let mut views = views.filter(|view| !view.is_idle).peekable();
     views.peek().is_some() && views.all(fails_to_connect)
 }
 
 /// Returns whether a collector is making its connection to a member, and has not yet had the time for that.
-pub(in crate::controller::group) fn is_being_reconnected(context: PlanContext<'_>, member: &Name) -> bool {
+pub(crate) fn is_being_reconnected(context: PlanContext<'_>, member: &Name) -> bool {
     collectors(context.site, member).any(|(name, producer)| {
         let view = context.views.up(name).and_then(|collector| collector.producers.get(producer));
         view.filter(|view| view.is_started || context.views.is_starting(name, producer))
@@ -159,7 +150,7 @@ pub(in crate::controller::group) fn is_being_reconnected(context: PlanContext<'_
 }
 
 /// Returns whether an aggregator reaches none of its producers, and is not merely starting.
-pub(in crate::controller::group) fn has_lost_all(context: PlanContext<'_>, aggregator: &Name) -> bool {
+pub(crate) fn has_lost_all(context: PlanContext<'_>, aggregator: &Name) -> bool {
     let mut producers = context.views.up(aggregator).into_iter().flat_map(|view| view.producers.values());
     !reaches_any(context, aggregator) && producers.any(fails_to_connect)
 }
@@ -183,7 +174,7 @@ pub(super) fn may_have_samples(context: PlanContext<'_>, producer: &Name) -> boo
 }
 
 /// Returns the producers from which an aggregator is getting samples.
-pub(in crate::controller::group) fn delivering<'a>(
+pub(crate) fn delivering<'a>(
     context: PlanContext<'a>,
     aggregator: &Name,
 ) -> impl Iterator<Item = (&'a Name, &'a ProducerView)> + use<'a> {
@@ -219,7 +210,7 @@ fn samples(context: PlanContext<'_>, daemon: &Name) -> bool {
 }
 
 /// Returns whether an aggregator gets samples that no other member of its group gets. In a trial, it may have none.
-pub(in crate::controller::group) fn delivers_alone(context: PlanContext<'_>, aggregator: &Name) -> bool {
+pub(crate) fn delivers_alone(context: PlanContext<'_>, aggregator: &Name) -> bool {
     let members = context.site.group_of(aggregator).map_or(&[][..], |group| &group.aggregators);
     delivering(context, aggregator).any(|(producer, _)| {
         let others = members.iter().filter(|member| *member != aggregator);

@@ -45,7 +45,7 @@ const SCOUTS_PER_REQUEST: usize = 8;
 
 impl Blockages {
     /// Begins the visits that are due, and ends those that have found nothing.
-    pub(in crate::controller::group) fn scout(
+    pub(crate) fn scout(
         &mut self,
         state: &mut GroupState,
         context: PlanContext<'_>,
@@ -90,7 +90,7 @@ impl Blockages {
     }
 
     /// Returns the members whose requested scouts have yet to show a result.
-    pub(in crate::controller::group) fn under_test(&self) -> impl Iterator<Item = &Name> {
+    pub(crate) fn under_test(&self) -> impl Iterator<Item = &Name> {
         let is_requested = |each: &&Blockage| {
             each.scouting.order == Some(Purpose::Request)
                 || matches!(each.scouting.place, Place::Visiting { purpose: Purpose::Request, .. })
@@ -99,7 +99,7 @@ impl Blockages {
     }
 
     /// Returns whether a producer is on a visit or back from one, and still delivers nothing.
-    pub(in crate::controller::group) fn is_scout(&self, producer: &Name) -> bool {
+    pub(crate) fn is_scout(&self, producer: &Name) -> bool {
         self.current.get(producer).is_some_and(|each| each.scouting.has_moved_last() && !each.is_on_probation())
     }
 

@@ -9,7 +9,7 @@ use crate::util::Name;
 
 /// The reason of one step of a plan. A later step of the same plan may still move the producer.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
-pub(in crate::controller::group) enum Stay {
+pub(crate) enum Stay {
     // From `Blockages::update`, which follows no such producer.
     #[error(
         "its daemon has never been seen, and its owner reaches others, so it counts as off and is not searched for"
@@ -64,21 +64,21 @@ pub(in crate::controller::group) enum Stay {
 }
 
 /// The producers that a step has left alone, each with its reason.
-pub(in crate::controller::group) type Stays = Vec<(Name, Stay)>;
+pub(crate) type Stays = Vec<(Name, Stay)>;
 
 /// Logs each reason once for as long as it lasts.
 #[derive(Debug, Default)]
-pub(in crate::controller::group) struct StayLog {
+pub(crate) struct StayLog {
     current: BTreeSet<(Name, Name, Stay)>,
     previous: BTreeSet<(Name, Name, Stay)>,
 }
 
 impl StayLog {
-    pub(in crate::controller::group) fn begin_plan(&mut self) {
+    pub(crate) fn begin_plan(&mut self) {
         self.previous = std::mem::take(&mut self.current);
     }
 
-    pub(in crate::controller::group) fn record(&mut self, stays: Stays, state: &GroupState) {
+    pub(crate) fn record(&mut self, stays: Stays, state: &GroupState) {
         if !enabled!(Level::DEBUG) {
             return;
         }

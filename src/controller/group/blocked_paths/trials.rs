@@ -59,7 +59,7 @@ fn passage_to(context: PlanContext<'_>, owner: &Name, producer: &Name, peer: &Na
 }
 
 /// Cancels each trial whose substitute is down, so that its failover chooses a path that is known to work.
-pub(in crate::controller::group) fn cancel_if_substitute_failed(state: &mut GroupState, context: PlanContext<'_>) {
+pub(crate) fn cancel_if_substitute_failed(state: &mut GroupState, context: PlanContext<'_>) {
     let is_interrupted = |key: &&HandoverKey| {
         let detour = state.owners().get(&key.producer).and_then(|owner| state.failed.detours.of(owner));
         !context.views.is_up(&key.from) && detour.is_some_and(|detour| detour.peers.contains_key(&key.producer))
@@ -73,7 +73,7 @@ pub(in crate::controller::group) fn cancel_if_substitute_failed(state: &mut Grou
 }
 
 /// Removes the moves onto a blocked path from `new_owners`. A producer that must leave its owner gets a substitute.
-pub(in crate::controller::group) fn divert(
+pub(crate) fn divert(
     new_owners: &mut BTreeMap<Name, Name>,
     state: &GroupState,
     blockages: &Blockages,

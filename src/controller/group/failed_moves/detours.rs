@@ -8,7 +8,7 @@ use crate::controller::group::plan::PlanContext;
 use crate::util::{MonoTime, Name};
 
 #[derive(Debug, Default)]
-pub(in crate::controller::group) struct Detours {
+pub(crate) struct Detours {
     /// The detour around each aggregator that has one.
     current: BTreeMap<Name, Detour>,
     /// The aggregators whose previous detour has ended less than [`RETRY_PAUSE`] ago.
@@ -23,12 +23,12 @@ struct Ended {
 }
 
 #[derive(Debug, Default)]
-pub(in crate::controller::group) struct Detour {
+pub(crate) struct Detour {
     /// The producers that the aggregator has failed to deliver, each with the neighbor that it could not reach.
-    pub(in crate::controller::group) peers: BTreeMap<Name, Name>,
+    pub(crate) peers: BTreeMap<Name, Name>,
     /// Those of them whose daemon may only have been off, until a trial fails too.
-    pub(in crate::controller::group) unproven: BTreeSet<Name>,
-    pub(in crate::controller::group) trial_at: MonoTime,
+    pub(crate) unproven: BTreeSet<Name>,
+    pub(crate) trial_at: MonoTime,
     downstream: Downstream,
 }
 
@@ -47,11 +47,11 @@ enum Downstream {
 
 impl Detour {
     /// Returns the neighbors that the aggregator is known not to reach.
-    pub(in crate::controller::group) fn proven_peers(&self) -> impl Iterator<Item = &Name> {
+    pub(crate) fn proven_peers(&self) -> impl Iterator<Item = &Name> {
         self.peers.iter().filter(|(producer, _)| !self.unproven.contains(*producer)).map(|(_, peer)| peer)
     }
 
-    pub(in crate::controller::group) fn is_proven(&self) -> bool {
+    pub(crate) fn is_proven(&self) -> bool {
         self.proven_peers().next().is_some()
     }
 
@@ -65,13 +65,7 @@ impl Detour {
 
 impl Detours {
     /// Records that an aggregator has failed to deliver a producer which another one delivers.
-    pub(in crate::controller::group) fn add(
-        &mut self,
-        aggregator: &Name,
-        producer: &Name,
-        peer: &Name,
-        trial_at: MonoTime,
-    ) {
+    pub(crate) fn add(&mut self, aggregator: &Name, producer: &Name, peer: &Name, trial_at: MonoTime) {
         let detour = self.current.entry(aggregator.clone()).or_default();
         if detour.peers.insert(producer.clone(), peer.clone()).is_none() {
             detour.pause_until(trial_at);
@@ -82,13 +76,7 @@ impl Detours {
     ///
     /// An aggregator that has recently been isolated gets no such benefit, because each outage of a flapping link would
     /// cost samples.
-    pub(in crate::controller::group) fn add_unproven(
-        &mut self,
-        aggregator: &Name,
-        producer: &Name,
-        peer: &Name,
-        now: MonoTime,
-    ) {
+    pub(crate) fn add_unproven(&mut self, aggregator: &Name, producer: &Name, peer: &Name, now: MonoTime) {
         if self.ended.get(aggregator).is_some_and(|ended| ended.was_isolated) {
             return self.add(aggregator, producer, peer, now + RETRY_PAUSE);
         }
@@ -100,12 +88,7 @@ impl Detours {
     }
 
     /// Records a handover to an aggregator that has failed. Returns whether a blocked path explains that.
-    pub(in crate::controller::group) fn on_failed_handover(
-        &mut self,
-        context: PlanContext<'_>,
-        aggregator: &Name,
-        producer: &Name,
-    ) -> bool {
+    pub(crate) fn on_failed_handover(&mut self, context: PlanContext<'_>, aggregator: &Name, producer: &Name) -> bool {
         let source = context.daemon_of(producer).filter(|source| {
             paths::is_stopping(context, aggregator, producer)
                 || paths::judge(context, aggregator, producer, source) == Some(Passage::Blocked)
@@ -120,7 +103,7 @@ impl Detours {
     }
 
     /// Postpones a trial that has become due, because the aggregator has just had its turn.
-    pub(in crate::controller::group) fn on_failed_turn(&mut self, aggregator: &Name, producer: &Name, now: MonoTime) {
+    pub(crate) fn on_failed_turn(&mut self, aggregator: &Name, producer: &Name, now: MonoTime) {
         if let Some(detour) = self
             .current
             .get_mut(aggregator)
@@ -138,11 +121,7 @@ impl Detours {
     }
 
     /// Keeps the entries for which `keep(aggregator, producer, peer, time of the next trial)` holds.
-    pub(in crate::controller::group) fn retain(
-        &mut self,
-        now: MonoTime,
-        keep: impl Fn(&Name, &Name, &Name, MonoTime) -> bool,
-    ) {
+    pub(crate) fn retain(&mut self, now: MonoTime, keep: impl Fn(&Name, &Name, &Name, MonoTime) -> bool) {
         self.ended.retain(|_, ended| now < ended.at + RETRY_PAUSE);
         self.current.retain(|aggregator, detour| {
             detour.peers.retain(|producer, peer| keep(aggregator, producer, peer, detour.trial_at));
@@ -158,7 +137,7 @@ impl Detours {
     /// Ends the pause of each aggregator to which the downstream level can connect again. Returns whether there is one.
     ///
     /// The pause continues after a relapse, because each outage of a flapping link would cost samples.
-    pub(in crate::controller::group) fn follow_isolation(&mut self, context: PlanContext<'_>) -> bool {
+    pub(crate) fn follow_isolation(&mut self, context: PlanContext<'_>) -> bool {
         let mut is_due = false;
         for (aggregator, detour) in &mut self.current {
             if paths::is_isolated(context, aggregator) {
@@ -181,7 +160,7 @@ impl Detours {
     ///
     /// A path with a wrong MTU passes the small notices of new sets, and no fetch is possible while the substitute's
     /// copies hold their names. A new connection gets the whole directory, which is large.
-    pub(in crate::controller::group) fn renew_outlets(&mut self, context: PlanContext<'_>) -> Vec<Name> {
+    pub(crate) fn renew_outlets(&mut self, context: PlanContext<'_>) -> Vec<Name> {
         let mut to_renew = Vec::new();
         for (aggregator, detour) in self.current.iter_mut().filter(|(_, detour)| context.now.mono >= detour.trial_at) {
             let ready_at = paths::delivering(context, aggregator).map(|(_, view)| view.readiness_since).max();
@@ -200,11 +179,11 @@ impl Detours {
     }
 
     /// Returns when the current trial of an aggregator has asked for a new downstream connection.
-    pub(in crate::controller::group) fn renewed_at(&self, aggregator: &Name) -> Option<MonoTime> {
+    pub(crate) fn renewed_at(&self, aggregator: &Name) -> Option<MonoTime> {
         if let Downstream::Renewed(time) = self.of(aggregator)?.downstream { Some(time) } else { None }
     }
 
-    pub(in crate::controller::group) fn of(&self, aggregator: &Name) -> Option<&Detour> {
+    pub(crate) fn of(&self, aggregator: &Name) -> Option<&Detour> {
         self.current.get(aggregator)
     }
 
@@ -227,11 +206,11 @@ impl Detours {
         })
     }
 
-    pub(in crate::controller::group) fn bypasses(&self, aggregator: &Name) -> bool {
+    pub(crate) fn bypasses(&self, aggregator: &Name) -> bool {
         self.current.contains_key(aggregator)
     }
 
-    pub(in crate::controller::group) fn has_producer(&self, producer: &Name) -> bool {
+    pub(crate) fn has_producer(&self, producer: &Name) -> bool {
         self.current.values().any(|detour| detour.peers.contains_key(producer))
     }
 }

@@ -8,7 +8,7 @@ use crate::util::{MonoTime, Name};
 
 /// Why a name was queued, for the debug log: an optional subject, and what happened to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::controller) struct Reason {
+pub(crate) struct Reason {
     subject: Option<Name>,
     what: &'static str,
 }
@@ -35,14 +35,14 @@ impl fmt::Display for Reason {
 }
 
 #[derive(Debug, Default)]
-pub(in crate::controller) struct DelayQueue {
+pub(crate) struct DelayQueue {
     deadlines: BTreeMap<Name, MonoTime>,
     by_deadline: BTreeMap<(MonoTime, Name), Reason>,
 }
 
 impl DelayQueue {
     /// Queues a name. If the name is already queued, the earlier deadline wins.
-    pub(in crate::controller) fn schedule(&mut self, name: &Name, deadline: MonoTime, reason: impl Into<Reason>) {
+    pub(crate) fn schedule(&mut self, name: &Name, deadline: MonoTime, reason: impl Into<Reason>) {
         if self.deadlines.get(name).is_some_and(|current| *current <= deadline) {
             return;
         }
@@ -52,26 +52,26 @@ impl DelayQueue {
     }
 
     /// Moves all names from `other` into this queue.
-    pub(in crate::controller) fn append(&mut self, other: &mut DelayQueue) {
+    pub(crate) fn append(&mut self, other: &mut DelayQueue) {
         for ((deadline, name), reason) in std::mem::take(other).by_deadline {
             self.schedule(&name, deadline, reason);
         }
     }
 
-    pub(in crate::controller) fn remove(&mut self, name: &Name) {
+    pub(crate) fn remove(&mut self, name: &Name) {
         if let Some((name, deadline)) = self.deadlines.remove_entry(name) {
             self.by_deadline.remove(&(deadline, name));
         }
     }
 
-    pub(in crate::controller) fn retain(&mut self, keep: impl Fn(&Name) -> bool) {
+    pub(crate) fn retain(&mut self, keep: impl Fn(&Name) -> bool) {
         for (name, deadline) in self.deadlines.extract_if(.., |name, _| !keep(name)) {
             self.by_deadline.remove(&(deadline, name));
         }
     }
 
     /// Removes and returns the name with the earliest deadline, if that deadline has passed.
-    pub(in crate::controller) fn pop_due(&mut self, now: MonoTime) -> Option<(Name, Reason)> {
+    pub(crate) fn pop_due(&mut self, now: MonoTime) -> Option<(Name, Reason)> {
         if self.next_deadline()? > now {
             return None;
         }
@@ -80,7 +80,7 @@ impl DelayQueue {
         Some((name, reason))
     }
 
-    pub(in crate::controller) fn next_deadline(&self) -> Option<MonoTime> {
+    pub(crate) fn next_deadline(&self) -> Option<MonoTime> {
         self.by_deadline.first_key_value().map(|((deadline, _), _)| *deadline)
     }
 }

@@ -235,7 +235,7 @@ fn drained_condition(group: &Group, aggregators: &[&Aggregator], now_ms: u64) ->
 }
 
 /// Returns the storing aggregators if all of them are down, and nothing otherwise.
-pub(in crate::report::status) fn lost_stores(status: &Status) -> NameSet {
+pub(crate) fn lost_stores(status: &Status) -> NameSet {
     let storing = status.groups.iter().filter(|group| !group.stores.is_empty()).flat_map(|group| &group.aggregators);
     if !storing.clone().all(Aggregator::is_down) {
         return NameSet::default();

@@ -18,7 +18,7 @@ use crate::util::NameSet;
 const CRITICAL_PERCENT: usize = 10;
 
 /// Returns whether producers are known not to be collected. While maestro starts, that is still unknown.
-pub(in crate::report::status) fn is_lost(entry: &Uncollected, now_ms: u64) -> bool {
+pub(crate) fn is_lost(entry: &Uncollected, now_ms: u64) -> bool {
     match entry.why {
         _ if entry.is_first => false,
         UncollectedReason::Unknown | UncollectedReason::AggregatorSilent => false,

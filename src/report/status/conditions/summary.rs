@@ -23,7 +23,7 @@ pub struct CodeSummary {
 }
 
 /// Returns one summary for each code, in the order in which the codes first appear.
-pub(in crate::report::status) fn summarize(conditions: &[Condition]) -> Vec<CodeSummary> {
+pub(crate) fn summarize(conditions: &[Condition]) -> Vec<CodeSummary> {
     let mut by_code: Vec<Vec<&Condition>> = Vec::new();
     for condition in conditions {
         match by_code.iter_mut().find(|same| same[0].code == condition.code) {

@@ -9,7 +9,7 @@ use crate::simulation::daemon::{Action, Daemon};
 use crate::simulation::plugin_facts::{PluginFacts, Trial, TrialResult};
 
 impl Daemon {
-    pub(in crate::simulation::daemon) fn config(&mut self, attributes: &Attributes) -> Outcome {
+    pub(crate) fn config(&mut self, attributes: &Attributes) -> Outcome {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required by config.")?;
         let v44 = self.imitation == LdmsVersion::V44;
         let refuse = |code: i32| {

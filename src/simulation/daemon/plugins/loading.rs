@@ -7,7 +7,7 @@ use crate::simulation::daemon::{Action, Daemon};
 use crate::simulation::plugin_facts::{PluginFacts, Trial, TrialResult};
 
 impl Daemon {
-    pub(in crate::simulation::daemon) fn load(&mut self, attributes: &Attributes) -> Outcome {
+    pub(crate) fn load(&mut self, attributes: &Attributes) -> Outcome {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required by load.")?;
         let v44 = self.imitation == LdmsVersion::V44;
         // LDMS 4.4 has one instance per library, and uses `name` as the library name.
@@ -34,7 +34,7 @@ impl Daemon {
         Ok(Reply::ok())
     }
 
-    pub(in crate::simulation::daemon) fn term(&mut self, attributes: &Attributes) -> Outcome {
+    pub(crate) fn term(&mut self, attributes: &Attributes) -> Outcome {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required by term.")?;
         let Some(plugin) = self.plugins.get(name) else {
             let instance = if self.imitation == LdmsVersion::V44 { "" } else { " instance" };

@@ -7,7 +7,7 @@ use crate::simulation::daemon::request::{Attributes, Outcome, Reply, errno};
 use crate::simulation::daemon::{Daemon, LdmsVersion, SECOND_US};
 
 impl Daemon {
-    pub(in crate::simulation::daemon) fn prdcr_status(&self, attributes: &Attributes) -> Outcome {
+    pub(crate) fn prdcr_status(&self, attributes: &Attributes) -> Outcome {
         let knows_filters = self.imitation == LdmsVersion::Main;
         // Only the lowercase word counts as true.
         let summary = knows_filters && attributes.get(Attribute::Summary) == Some("true");
@@ -71,7 +71,7 @@ impl Daemon {
         )
     }
 
-    pub(in crate::simulation::daemon) fn prdcr_set_status(&mut self, attributes: &Attributes) -> Reply {
+    pub(crate) fn prdcr_set_status(&mut self, attributes: &Attributes) -> Reply {
         if let Some(producer) = attributes.get(Attribute::Producer).and_then(|name| self.producers.get_mut(name)) {
             producer.has_leaked_reference = true;
         }
@@ -108,7 +108,7 @@ impl Daemon {
         Reply::list(sets)
     }
 
-    pub(in crate::simulation::daemon) fn prdcr_stats(&self) -> Reply {
+    pub(crate) fn prdcr_stats(&self) -> Reply {
         let total = self.producers.len();
         let running: Vec<&Producer> = self.running_producers().map(|(_, producer)| producer).collect();
         let counts: String = ProducerState::ALL

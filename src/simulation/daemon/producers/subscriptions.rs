@@ -9,7 +9,7 @@ use crate::simulation::daemon::{Action, Daemon, LdmsVersion};
 impl Daemon {
     /// Validates and records a subscription. No stream or message data is simulated, and a real aggregator cannot be
     /// queried for its subscriptions either.
-    pub(in crate::simulation::daemon) fn prdcr_subscribe(&mut self, verb: Verb, attributes: &Attributes) -> Outcome {
+    pub(crate) fn prdcr_subscribe(&mut self, verb: Verb, attributes: &Attributes) -> Outcome {
         // A real daemon also names the wrong verb in this message.
         let text = attributes.require(Attribute::Regex, "The attribute 'regex' is required by prdcr_stop_regex.")?;
         producer_regex(text)?;

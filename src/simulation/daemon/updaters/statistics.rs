@@ -7,7 +7,7 @@ use crate::simulation::daemon::request::Reply;
 use crate::simulation::daemon::{Daemon, LdmsVersion};
 
 impl Daemon {
-    pub(in crate::simulation::daemon) fn update_time_stats(&self) -> Reply {
+    pub(crate) fn update_time_stats(&self) -> Reply {
         let updaters =
             self.updaters.iter().map(|(name, updater)| format!(r#""{name}":{{{}}}"#, self.stats_of(updater)));
         Reply::text(format!("{{{}}}", Vec::from_iter(updaters).join(",")))

@@ -48,7 +48,7 @@ impl Daemon {
     /// Runs the due ticks: looks up sets in START and updates READY ones, with one directory request per producer.
     ///
     /// Stops after the first updater whose match list takes time, and returns that time. The others then stay due.
-    pub(in crate::simulation::daemon) fn tick_updaters(&mut self, now_us: u64, costs: SetCosts) -> u64 {
+    pub(crate) fn tick_updaters(&mut self, now_us: u64, costs: SetCosts) -> u64 {
         let mut running: Vec<(&String, &Updater)> = self.updaters.iter().filter(|(_, each)| each.running).collect();
         if costs.match_ns > 0 {
             // ldmsd has no fixed order for simultaneous ticks. This one delays them most.
