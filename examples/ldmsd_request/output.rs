@@ -30,7 +30,7 @@ fn table(value: &Value) -> Option<String> {
             }
             let heading = columns.iter().map(|column| column.to_uppercase()).collect();
             let cells = |object: &&Map<String, Value>| {
-                columns.iter().map(|column| object.get(*column).map(cell).unwrap_or_default()).collect()
+                columns.iter().map(|column| object.get(*column).map_or_default(cell)).collect()
             };
             std::iter::once(heading).chain(objects.iter().map(cells)).collect()
         }

@@ -157,7 +157,7 @@ impl Session {
 
     /// Returns the report that ends a session in which the daemon's state cannot be read.
     pub fn on_unreadable(&mut self, cause: Unreadable) -> Report {
-        let outcomes = self.execution.take().map(|execution| execution.finish().0).unwrap_or_default();
+        let outcomes = self.execution.take().map_or_default(|execution| execution.finish().0);
         Report::Unreadable { outcomes, cause: Box::new(cause) }
     }
 

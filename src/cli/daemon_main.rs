@@ -36,7 +36,7 @@ pub fn run_daemon(
 /// Exits immediately, so that a supervisor restarts the process. Otherwise the other tasks would keep running without
 /// the task that panicked.
 fn exit_on_panic(panic: &PanicHookInfo<'_>) {
-    let location = panic.location().map(ToString::to_string).unwrap_or_default();
+    let location = panic.location().map_or_default(ToString::to_string);
     let message = panic.payload_as_str().unwrap_or("no message").to_owned();
     let event = ClusterEvent::from(Panicked { location, message });
     // `ClusterEvent::log` has no level above warning.

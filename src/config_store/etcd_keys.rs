@@ -181,7 +181,7 @@ impl ClusterKeys {
     }
 
     pub(super) fn state_etcd_key(&self, key: &StateKey) -> String {
-        let part = key.part.map(|part| format!("/{part:03}")).unwrap_or_default();
+        let part = key.part.map_or_default(|part| format!("/{part:03}"));
         format!("{}{}{part}", self.state_root(key.kind), escape(&key.name))
     }
 

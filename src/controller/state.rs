@@ -71,7 +71,7 @@ impl Owners for ClusterState {
     }
 
     fn owned_by(&self, aggregator: &Name) -> Vec<&Name> {
-        self.planner_of(aggregator).map(|planner| planner.owned_by(aggregator)).unwrap_or_default()
+        self.planner_of(aggregator).map_or_default(|planner| planner.owned_by(aggregator))
     }
 }
 

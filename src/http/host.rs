@@ -57,7 +57,7 @@ pub(super) struct AllowedHosts(BTreeSet<String>);
 impl AllowedHosts {
     /// Collects the names of this machine, and the `configured` ones, which have the form `HOST` or `HOST:PORT`.
     pub(super) fn of(configured: &[String]) -> AllowedHosts {
-        let machine = ThisHost::query().map(|machine| machine.name).unwrap_or_default();
+        let machine = ThisHost::query().map_or_default(|machine| machine.name);
         let resolver = std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
         AllowedHosts::from(configured, &machine, &resolver)
     }

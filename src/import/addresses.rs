@@ -334,7 +334,7 @@ impl AddressOwner {
         match (self, parsed) {
             (AddressOwner::Shared(_, host) | AddressOwner::External(host, _), _) => (host.clone(), Some(host.clone())),
             (AddressOwner::File(_), parsed) => {
-                let name = parsed.map_or_else(String::new, |parsed| parsed.identity().to_owned());
+                let name = parsed.map_or_default(|parsed| parsed.identity().to_owned());
                 let listens_at = parsed.and_then(|parsed| parsed.listens.iter().find_map(|listen| listen.host.clone()));
                 let known = parsed.and_then(|parsed| parsed.host.clone());
                 let is_only_clue = |producer: &&&ParsedProducer| {

@@ -139,7 +139,7 @@ fn partition_by_values(samplers: Vec<Sampler<'_>>) -> Vec<SamplerSet<'_>> {
 
 /// Replaces the options at the `varying` positions with per-node variables.
 fn with_variables<'s>(samplers: &[Sampler<'s>], varying: &[OptionIndex]) -> SamplerSet<'s> {
-    let mut plugins = samplers.first().map(|sampler| sampler.plugins.clone()).unwrap_or_default();
+    let mut plugins = samplers.first().map_or_default(|sampler| sampler.plugins.clone());
     // The values of each variable, in the order of the samplers.
     let mut variables: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for at in varying {

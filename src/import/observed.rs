@@ -51,7 +51,7 @@ pub(crate) fn render_running_daemon(
 
 /// Formats ` attribute=value`, or returns an empty string if there is no value.
 fn optional_attribute(attribute: &str, value: Option<impl Display>) -> String {
-    value.map_or_else(String::new, |value| format!(" {attribute}={value}"))
+    value.map_or_default(|value| format!(" {attribute}={value}"))
 }
 
 /// Returns whether the daemon collects from a producer or advertises itself through it. Aggregators that maestro

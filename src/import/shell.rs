@@ -257,7 +257,7 @@ impl Variables {
         let start = self.substituted_bytes.get();
         let part = |part: &Captures<'_>| match (part.get(1).or(part.get(4)), part.get(2).or(part.get(3))) {
             (Some(plain), _) => plain.as_str().to_owned(),
-            (None, filled) => filled.map_or_else(String::new, |text| self.substitute(text.as_str(), start)),
+            (None, filled) => filled.map_or_default(|text| self.substitute(text.as_str(), start)),
         };
         WORD_PART.replace_all(word, part).into_owned()
     }

@@ -223,9 +223,8 @@ fn generate_from_yaml(yaml: &ConfigurationFile, name: Option<&str>) -> Result<Co
     let name = Name::from(name.ok_or("`-y` requires `-n NAME` to select a daemon")?);
     let file = ClusterFile::parse(&yaml.path, yaml.text.as_bytes(), Purpose::GenerateFiles).map_err(|diagnostics| {
         let error = diagnostics.iter().find(|diagnostic| diagnostic.severity == DiagnosticLevel::Error);
-        let first = error.map_or_else(String::new, |error| {
-            format!("; the first is on line {}: {}", error.position.line, error.message)
-        });
+        let first =
+            error.map_or_default(|error| format!("; the first is on line {}: {}", error.position.line, error.message));
         format!("{} has errors, which `maestro_ctrl check` lists{first}", yaml.path)
     })?;
     let text = StartupFiles::of(&Arc::new(file.cluster)).file(&name).map_err(|error| error.to_string())?;

@@ -58,7 +58,7 @@ impl Build {
             return None;
         }
         let by_threads = threads.json::<Threads>().ok().and_then(|threads| threads.line());
-        let version = version.json::<DaemonVersion>().map(|version| version.ldmsd).unwrap_or_default();
+        let version = version.json::<DaemonVersion>().map_or_default(|version| version.ldmsd);
         Some(Build::of(by_threads, version))
     }
 
@@ -80,11 +80,7 @@ impl Build {
             (Some(_), Some(number)) if number > NEWEST_RELEASE => Standing::Newer,
             (Some(_), _) => Standing::Supported,
         };
-        Build {
-            line: line.unwrap_or(LdmsVersion::Main),
-            version: number.map(|_| version).unwrap_or_default(),
-            standing,
-        }
+        Build { line: line.unwrap_or(LdmsVersion::Main), version: number.map_or_default(|_| version), standing }
     }
 
     /// Returns whether the daemon has the verbs that only the development branch has. Releases use some of their numbers

@@ -30,9 +30,7 @@ impl DerivedContainer {
     /// Returns the remark that two plugins share the schema, or nothing.
     pub(super) fn plugins(&self) -> String {
         let plugins = self.plugin.as_ref().zip(self.configured_plugin.as_ref());
-        plugins
-            .map(|(own, other)| format!(" (plugin {own}; plugin {other} has the configured container)"))
-            .unwrap_or_default()
+        plugins.map_or_default(|(own, other)| format!(" (plugin {own}; plugin {other} has the configured container)"))
     }
 }
 

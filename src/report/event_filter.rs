@@ -31,7 +31,7 @@ impl Code {
         let typed_code = excerpt(typed_code.as_str());
         let scored = known.iter().map(|code| (strsim::sorensen_dice(&typed_code, code.as_str()), code));
         let nearest = scored.filter(|(score, _)| *score > 0.0).max_by(|one, other| one.0.total_cmp(&other.0));
-        let hint = nearest.map(|(_, code)| format!(" (did you mean `{code}`?)")).unwrap_or_default();
+        let hint = nearest.map_or_default(|(_, code)| format!(" (did you mean `{code}`?)"));
         Err(format!("unknown code `{}`{hint}", excerpt(word)))
     }
 }

@@ -58,7 +58,7 @@ pub(crate) fn capitalize(text: &str) -> String {
         return text.to_owned();
     }
     let mut letters = text.chars();
-    letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
+    letters.next().map_or_default(|first| first.to_uppercase().chain(letters).collect())
 }
 
 /// Formats names as a hostlist, truncated after a whole name if it exceeds `width` characters. The result has at least

@@ -95,7 +95,7 @@ impl Session {
 
     /// Returns how long ago the batch in flight was sent, or zero if there is none.
     pub(crate) fn time_in_flight(&self, now: MonoTime) -> Duration {
-        self.exchange.as_ref().map_or(Duration::ZERO, |exchange| now - exchange.sent_at)
+        self.exchange.as_ref().map_or_default(|exchange| now - exchange.sent_at)
     }
 
     /// Restarts the timeout of the outstanding response. Call this if the response may have arrived, but this process

@@ -74,7 +74,7 @@ impl Fixture {
 
     /// Sends the next batch, if any. Returns the number of commands in flight.
     fn send_batch(&mut self) -> usize {
-        let commands = self.session.next_batch(self.now).map(|batch| batch.commands.to_vec()).unwrap_or_default();
+        let commands = self.session.next_batch(self.now).map_or_default(|batch| batch.commands.to_vec());
         self.changes.extend(commands.iter().filter(|command| !command.verb.is_query()).map(Command::to_string));
         self.in_flight.extend(commands);
         self.in_flight.len()
@@ -98,7 +98,7 @@ impl Fixture {
             Verb::PrdcrSetStatus => {
                 let names = r#""inst_name":"n/a","schema_name":"a","producer":"n","origin":"n""#;
                 let set = |state| format!(r#"{{{names},"timestamp.sec":"0","timestamp.usec":"0","state":"{state}"}}"#);
-                format!("[{}]", self.set_state.map(set).unwrap_or_default())
+                format!("[{}]", self.set_state.map_or_default(set))
             }
             _ => "[]".to_owned(),
         };

@@ -214,7 +214,7 @@ async fn read_active(target: &EtcdTarget) -> anyhow::Result<ActiveConfiguration>
     if snapshot.is_none() {
         errln!("cluster `{prefix}` is not in etcd yet, so a load would add everything");
     }
-    let tree = snapshot.map(|snapshot| snapshot.tree).unwrap_or_default();
+    let tree = snapshot.map_or_default(|snapshot| snapshot.tree);
     let is_running = target.has_instances().await;
     let running = if is_running { Some(maestro.query("/placement").await.unwrap_or_default()) } else { None };
     // A load applies the default limit, and then maestro applies its own.

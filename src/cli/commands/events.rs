@@ -195,7 +195,7 @@ async fn read_saved_events(maestro: &Finder, names: &[String]) -> anyhow::Result
         }
     };
     let selected = select(all.clone(), Duration::MAX, filter.as_ref());
-    Ok(Record { all, selected, daemons: filter.map(|filter| filter.names).unwrap_or_default() })
+    Ok(Record { all, selected, daemons: filter.map_or_default(|filter| filter.names) })
 }
 
 /// Formats an event: its message and code, followed by the affected daemons and any lost samples.

@@ -99,7 +99,7 @@ pub(super) fn describe_origin(Origin { at_ms, by, file, back_to, reason }: &Orig
         (None, None) => String::new(),
     };
     let by = by.as_deref().unwrap_or("another program or an earlier maestro_ctrl");
-    let reason = reason.as_ref().map(|reason| format!(", reason: {reason}")).unwrap_or_default();
+    let reason = reason.as_ref().map_or_default(|reason| format!(", reason: {reason}"));
     printable(&format!("{} by {by}{from}{reason}", utc(*at_ms))).into_owned()
 }
 

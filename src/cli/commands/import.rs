@@ -288,7 +288,7 @@ fn is_same_file(one: &Path, other: &Path) -> bool {
 }
 
 fn matching_paths(pattern: &Path) -> Vec<PathBuf> {
-    let name = pattern.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
+    let name = pattern.file_name().map_or_default(|name| name.to_string_lossy().into_owned());
     if !name.contains(['*', '?']) {
         return if pattern.is_file() { vec![pattern.to_owned()] } else { Vec::new() };
     }

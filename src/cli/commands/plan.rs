@@ -136,7 +136,7 @@ fn write_group(f: &mut fmt::Formatter<'_>, name: &Name, forecast: &Forecast) -> 
     for (reason, moves) in by_reason {
         writeln!(f, "  {reason}:")?;
         for Move { from, to, producers, .. } in moves {
-            let from = from.as_ref().map(|from| format!("{from} → ")).unwrap_or_default();
+            let from = from.as_ref().map_or_default(|from| format!("{from} → "));
             writeln!(f, "    {from}{to}: {} ({})", producers.len(), producers.excerpt())?;
         }
     }
@@ -189,7 +189,7 @@ fn describe_move_reason(moved: &Move, forecast: &Forecast) -> String {
     let loss = if moved.producers.iter().any(|producer| forecast.unstored.contains(producer)) {
         " (rows are lost)".to_owned()
     } else {
-        forecast.losses.map(|losses| format!(" ({})", describe_loss(moved.why, losses))).unwrap_or_default()
+        forecast.losses.map_or_default(|losses| format!(" ({})", describe_loss(moved.why, losses)))
     };
     match moved.why {
         MoveReason::Down => format!("failover from {from}, which is down{loss}"),

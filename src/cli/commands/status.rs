@@ -296,7 +296,7 @@ pub(super) fn format_daemon(detail: &DaemonDetail, status: &Status) -> String {
 /// Appends a line for each route of the samples from `way` to a store or to the last aggregator. `before` is the text
 /// of the route so far.
 fn append_route_lines(way: &DataPath, before: &str, lines: &mut Vec<String>) {
-    let stores = way.steps.get(1).map(|stores| format!(" [{stores}]")).unwrap_or_default();
+    let stores = way.steps.get(1).map_or_default(|stores| format!(" [{stores}]"));
     let route = format!("{before} -> {}{stores}", way.steps.first().map_or("", String::as_str));
     if way.on.is_empty() {
         lines.push(route.clone());

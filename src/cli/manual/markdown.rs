@@ -17,12 +17,12 @@ pub(super) fn reference(program: &Command) -> String {
 /// Returns the paragraphs and tables for one command. A subcommand omits what it inherits from its `parent`.
 fn chapter(command: &Command, parent: Option<&Command>) -> Vec<String> {
     let name = command.get_bin_name().unwrap_or(command.get_name());
-    let about = command.get_long_about().or(command.get_about()).map(ToString::to_string).unwrap_or_default();
+    let about = command.get_long_about().or(command.get_about()).map_or_default(ToString::to_string);
     let mut blocks = vec![format!("## {name}"), format!("```text\n{}\n```", usage(command, name))];
     blocks.extend(about.split("\n\n").map(sentence));
     if command.has_subcommands() {
         let rows = super::subcommands(command).map(|subcommand| {
-            let about = subcommand.get_about().map(ToString::to_string).unwrap_or_default();
+            let about = subcommand.get_about().map_or_default(ToString::to_string);
             (format!("[`{0}`](#{name}-{0})", subcommand.get_name()), sentence(&about))
         });
         blocks.push(table("Command", rows));
@@ -34,7 +34,7 @@ fn chapter(command: &Command, parent: Option<&Command>) -> Vec<String> {
     if !arguments.is_empty() {
         blocks.push(table("Argument", arguments.into_iter().map(|arg| (spelling(arg), description(arg, command)))));
     }
-    let inherited = parent.map(sections::of).unwrap_or_default();
+    let inherited = parent.map_or_default(sections::of);
     for mut section in sections::of(command) {
         if section.title == sections::ENVIRONMENT {
             section.terms.retain(|term| inherited.iter().all(|other| !other.terms.contains(term)));
@@ -72,7 +72,7 @@ fn spelling(arg: &Arg) -> String {
 }
 
 fn description(arg: &Arg, command: &Command) -> String {
-    let help = arg.get_long_help().or(arg.get_help()).map(ToString::to_string).unwrap_or_default();
+    let help = arg.get_long_help().or(arg.get_help()).map_or_default(ToString::to_string);
     // A default that is not a literal value is part of the help text.
     let mut parts: Vec<String> = match help.split_once("[default: ") {
         Some((before, rest)) => {
@@ -86,7 +86,7 @@ fn description(arg: &Arg, command: &Command) -> String {
         let values = arg.get_possible_values();
         if values.iter().any(|value| value.get_help().is_some()) {
             parts.extend(values.iter().map(|value| {
-                let help = value.get_help().map(ToString::to_string).unwrap_or_default();
+                let help = value.get_help().map_or_default(ToString::to_string);
                 sentence(&format!("`{}`: {help}", value.get_name()))
             }));
         } else if !values.is_empty() {

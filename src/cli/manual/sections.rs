@@ -117,6 +117,6 @@ pub(super) fn of(command: &Command) -> Vec<Section> {
 
 /// Returns the lines of the examples at the end of a command's help, without their heading.
 pub(super) fn examples(command: &Command) -> Vec<String> {
-    let text = command.get_after_long_help().or(command.get_after_help()).map(ToString::to_string).unwrap_or_default();
+    let text = command.get_after_long_help().or(command.get_after_help()).map_or_default(ToString::to_string);
     text.trim_start_matches("Examples:").trim().lines().map(|line| line.trim_start().to_owned()).collect()
 }

@@ -69,7 +69,7 @@ impl RoffWriter<'_> {
     /// column.
     fn write_row(&mut self) {
         let mut cells = take(&mut self.cells).into_iter().zip(&self.columns);
-        self.page.control("TP", []).text(cells.next().map(|(cell, _)| cell).unwrap_or_default());
+        self.page.control("TP", []).text(cells.next().map_or_default(|(cell, _)| cell));
         let (prose, labelled): (Vec<_>, Vec<_>) = cells
             .filter(|(cell, _)| !cell.is_empty())
             .partition(|(_, column)| ["Description", "Syntax"].contains(&column.as_str()));

@@ -162,7 +162,7 @@ impl Finder {
         let outcome = match registered {
             Ok((cluster, instances)) if instances.is_empty() => {
                 // After a long outage, etcd lists no instance until the instances have reconnected.
-                let addresses = known.get(Some(&cluster)).map(|(_, addresses)| addresses).unwrap_or_default();
+                let addresses = known.get(Some(&cluster)).map_or_default(|(_, addresses)| addresses);
                 if let Ok(Ok(response)) =
                     timeout(UNREGISTERED_INSTANCE_TIMEOUT, query_any(&addresses, path, Some(&cluster))).await
                 {

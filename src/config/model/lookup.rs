@@ -107,7 +107,7 @@ pub(crate) fn find_daemons_or<'c, S: AsRef<str>>(
     }
     let others = unknown.len() - 1;
     let first = unknown.iter().map(|name| Name::from(name.as_str())).min();
-    let first = first.map(|name| excerpt(&name)).unwrap_or_default();
+    let first = first.map_or_default(|name| excerpt(&name));
     let names = if others > 0 { format!("{first} (and {})", pluralize(others, "more unknown name")) } else { first };
     let range =
         unknown.iter().find_map(|name| intended_hostlist(name)).map(|range| format!("; write a range as `{range}`"));

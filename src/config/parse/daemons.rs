@@ -231,7 +231,7 @@ impl Daemons {
             let daemon = Daemon {
                 name: name.clone(),
                 // Without hosts the file has an error, and the daemon is only kept so that references to it are found.
-                host: hosts.as_ref().map_or_else(String::new, |hosts| hosts[index].to_string()),
+                host: hosts.as_ref().map_or_default(|hosts| hosts[index].to_string()),
                 group: group.clone(),
                 endpoints,
                 environment: environment.of(index),

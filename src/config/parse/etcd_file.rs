@@ -67,7 +67,7 @@ pub fn read(file_name: &str, text: &str) -> (Option<EtcdConfig>, Vec<Diagnostic>
 fn read_document(root: &Node, report: &Report) -> Option<EtcdConfig> {
     let joined = join_members(root);
     let fields = Fields::of(&joined, "an etcd configuration", report)?;
-    let members = fields.require("members").map_or(&[][..], items_of);
+    let members = fields.require("members").map_or_default(items_of);
     let either = |key, other| fields.text_or_alias(key, other).map(str::to_owned);
     let config = EtcdConfig {
         cluster: fields.owned_text("cluster"),

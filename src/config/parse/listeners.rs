@@ -26,7 +26,7 @@ pub(super) fn read(fields: &Fields<'_>, daemons: &Daemons) -> Option<Listener> {
     let listener = ProducerListener::of(fields)?;
     let domain = fields.get("auth").and_then(|node| read_auth(node, fields.report));
     check_type(fields);
-    let endpoints = expected.map(|names| daemons.resolve_endpoints(&names, fields.report)).unwrap_or_default();
+    let endpoints = expected.map_or_default(|names| daemons.resolve_endpoints(&names, fields.report));
     let advertiser_auth = listener.advertiser_auth.or(domain);
     Some(Listener {
         name,

@@ -95,7 +95,7 @@ fn read_document(root: &Node, report: &Report) -> Option<Cluster> {
     fields.report_unknown_keys();
 
     let daemons = Daemons::read(daemons, report);
-    let mut table = PluginTable::new(plugins.map(|node| plugins::read_section(node, report)).unwrap_or_default());
+    let mut table = PluginTable::new(plugins.map_or_default(|node| plugins::read_section(node, report)));
     let mut sampler_groups = samplers::read_section(items("samplers"), &daemons, report);
     let mut groups = aggregators::read_section(aggregators, &daemons, &mut sampler_groups, report);
     let advertisements: Vec<&Advertisement> = samplers::advertisements(&sampler_groups).collect();

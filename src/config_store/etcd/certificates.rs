@@ -153,7 +153,7 @@ const DAY_S: u64 = 24 * 60 * 60;
 
 /// Returns which of the CA bundle and the client certificate expire soon. Each is given as a path and PEM data.
 fn expiring(ca: (&Path, &[u8]), client: Option<(&Path, &[u8])>, now: SystemTime) -> Vec<(PathBuf, SystemTime)> {
-    let (authorities, chain) = (summaries(ca.1), client.map(|(_, pem)| summaries(pem)).unwrap_or_default());
+    let (authorities, chain) = (summaries(ca.1), client.map_or_default(|(_, pem)| summaries(pem)));
     // A bundle may contain unrelated and long-expired certificates, and several for the authority that is in use.
     let signers = authorities.iter().filter(|ca| chain.iter().any(|signed| signed.issuer == ca.subject));
     let authority = signers.map(|ca| ca.expiry).max().or_else(|| authorities.iter().map(|ca| ca.expiry).max());

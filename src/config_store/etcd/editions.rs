@@ -180,7 +180,7 @@ pub(super) async fn prepare(
     if !change.is_empty()
         && let Some(foreign) = foreign
     {
-        let yaml = before.as_ref().map(parse::write).unwrap_or_default();
+        let yaml = before.as_ref().map_or_default(parse::write);
         created.push((Edition { yaml_bytes: yaml.len(), ..foreign }, yaml));
     }
     let number = created.first().map_or(next_number(&earlier), |(foreign, _)| foreign.number + 1);

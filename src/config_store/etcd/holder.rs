@@ -49,15 +49,13 @@ impl Holder {
     }
 
     pub(super) fn this() -> Holder {
-        let read = |path| fs::read_to_string(path).map(|text| text.trim().to_owned()).unwrap_or_default();
+        let read = |path| fs::read_to_string(path).map_or_default(|text| text.trim().to_owned());
         let process = std::process::id().cast_signed();
         Holder {
             process,
             host: host_name().unwrap_or_default(),
             boot: read("/proc/sys/kernel/random/boot_id"),
-            process_namespace: fs::read_link("/proc/self/ns/pid")
-                .map(|link| link.display().to_string())
-                .unwrap_or_default(),
+            process_namespace: fs::read_link("/proc/self/ns/pid").map_or_default(|link| link.display().to_string()),
             started_ticks: started_ticks(process).unwrap_or_default(),
             address: None,
         }

@@ -186,7 +186,7 @@ async fn write_difference(
 /// empty tree if readers see none.
 async fn load_visible(session: &Session, keys: &ClusterKeys) -> Result<Tree, StoreError> {
     match load(session, keys).await {
-        Ok(seen) => Ok(seen.map(|seen| Arc::unwrap_or_clone(seen.tree)).unwrap_or_default()),
+        Ok(seen) => Ok(seen.map_or_default(|seen| Arc::unwrap_or_clone(seen.tree))),
         Err(StoreError::HalfSaved { .. }) => Ok(Tree::new()),
         Err(error) => Err(error),
     }

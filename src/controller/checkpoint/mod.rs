@@ -190,7 +190,7 @@ impl Checkpoint {
     /// Returns the objects that a previous run may have created on a daemon, and that the configuration no longer has.
     pub(super) fn leftovers(&self, site: &IndexedCluster, daemon: &Name) -> Inventory {
         let record = self.daemons.get(daemon);
-        let mut leftovers = record.map(|record| Inventory::clone(&record.has)).unwrap_or_default();
+        let mut leftovers = record.map_or_default(|record| Inventory::clone(&record.has));
         leftovers.remove(&Inventory::wanted(site, daemon));
 
         let recorded_groups = record.into_iter().flat_map(|record| &record.groups);

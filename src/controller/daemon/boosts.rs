@@ -83,7 +83,7 @@ impl Boosts {
     pub(super) fn add(&mut self, updaters: &[Updater], timing: &ExactTiming, request: &BoostRequest, now: Now) {
         let start_of = |updater: &Updater| {
             let missed_tick = request.served_until.and_then(|until| timing.missed_tick(updater, until));
-            now.mono + missed_tick.map_or(Duration::ZERO, |tick| tick - now.wall)
+            now.mono + missed_tick.map_or_default(|tick| tick - now.wall)
         };
         let regular: Vec<_> = updaters.iter().map(|updater| (RegularUpdater::of(updater), start_of(updater))).collect();
         // Producers share a boost if they have the same updaters, and these need it at the same time.

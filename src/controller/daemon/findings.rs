@@ -184,8 +184,7 @@ impl Reconciler {
     fn options_needing_restart(&self, site: &IndexedCluster) -> impl Iterator<Item = Finding> {
         let producers = site.group_of(self.name()).map_or(const { &BTreeMap::new() }, |group| &group.producers);
         let daemon = site.cluster.daemons.get(self.name());
-        let options =
-            daemon.map(|daemon| inactive_options(&daemon.options, producers, &self.observed)).unwrap_or_default();
+        let options = daemon.map_or_default(|daemon| inactive_options(&daemon.options, producers, &self.observed));
         options.into_iter().map(|InactiveOption { option, value, present, line }| {
             Finding::new(move |all| OptionNeedsRestart {
                 daemons: all.places,

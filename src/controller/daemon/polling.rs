@@ -134,7 +134,7 @@ impl Reconciler {
 
     /// Returns the time until another set may be ready. Updaters look sets up at their ticks.
     fn handover_poll_interval(&self, site: &IndexedCluster, assignment: &Assignment, now: Now) -> Duration {
-        let updaters = site.group_of(self.name()).map(|group| group.updaters.as_slice()).unwrap_or_default();
+        let updaters = site.group_of(self.name()).map_or_default(|group| group.updaters.as_slice());
         // Many lookups take seconds, and the previous owner must stop before the next tick.
         let moving = assignment.awaiting_tick.iter().filter_map(|producer| self.view.producers.get(producer));
         let lookup_time = MAX_WAIT_AFTER_TICK + move_work(moving.map(|view| view.offered).sum());

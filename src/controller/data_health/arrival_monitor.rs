@@ -212,7 +212,7 @@ impl ArrivalMonitor {
             services: state
                 .site
                 .group_of(name)
-                .map_or_else(Vec::new, |group| services_to_query(&group.subscriptions, daemon.observed())),
+                .map_or_default(|group| services_to_query(&group.subscriptions, daemon.observed())),
         });
         Some(Survey::Started(requests.collect()))
     }

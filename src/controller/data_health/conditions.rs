@@ -46,7 +46,7 @@ fn summarize(group: Name, cause: Cause, mut missing: Vec<Missing>, aggregators: 
     let mut sets = affected(&missing);
     let condition = match cause {
         Cause::SameName => {
-            let name = missing.first().map(|missing| missing.set.to_string()).unwrap_or_default();
+            let name = missing.first().map_or_default(|missing| missing.set.to_string());
             // One set of each name does arrive, so only the repetitions of a name are missing.
             let mut seen_names = BTreeSet::new();
             missing.retain(|missing| !seen_names.insert(Arc::clone(&missing.set)));

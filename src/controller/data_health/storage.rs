@@ -116,12 +116,8 @@ impl PolicyCheck<'_> {
             }
         }
         let refused: HashSet<Arc<str>> = missing.iter().map(|missing| Arc::clone(&missing.set)).collect();
-        let mut observed = self
-            .copies
-            .store_progress
-            .get(&policy.name)
-            .map(|progress| self.observed_faults(progress))
-            .unwrap_or_default();
+        let mut observed =
+            self.copies.store_progress.get(&policy.name).map_or_default(|progress| self.observed_faults(progress));
         observed.retain(|missing| !refused.contains(&missing.set));
         if observed.is_empty() && !self.copies.reports_progress_per_set && policy.decomposition.is_none() {
             // Nothing shows which of the remaining digests came first, so the most common one is assumed.

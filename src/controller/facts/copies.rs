@@ -348,7 +348,7 @@ impl SetCopies {
 
     /// Returns how long before the last full poll `time` was; zero if `time` is later, or without a full poll.
     pub(crate) fn age_at_last_poll(&self, time: MonoTime) -> Duration {
-        self.polled_at.map_or(Duration::ZERO, |polled_at| polled_at - time)
+        self.polled_at.map_or_default(|polled_at| polled_at - time)
     }
 
     /// Returns whether the next poll may show that a set is not stored.

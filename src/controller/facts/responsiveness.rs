@@ -90,7 +90,7 @@ impl Responsiveness {
 
     /// Returns the longest silence from which the process has recently recovered; zero for a prompt daemon.
     pub(crate) fn longest_recent_silence(&self, now: MonoTime) -> Duration {
-        self.silences.iter().find(|past| now < past.expires_at).map_or(Duration::ZERO, |past| past.duration)
+        self.silences.iter().find(|past| now < past.expires_at).map_or_default(|past| past.duration)
     }
 }
 

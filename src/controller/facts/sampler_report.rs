@@ -97,7 +97,7 @@ impl SamplerReport {
 
     /// Creates the report of a daemon that is down, from its previous report if there is one.
     pub(crate) fn down(daemon: &Name, reason: DownReason, previous: Option<&SamplerReport>) -> SamplerReport {
-        let profile = previous.map(|previous| Profile::clone(&previous.profile)).unwrap_or_default();
+        let profile = previous.map_or_default(|previous| Profile::clone(&previous.profile));
         SamplerReport {
             stem: previous.map_or(daemon, |previous| &previous.stem).clone(),
             profile: Arc::new(Profile { down: Some(reason), ..profile }),

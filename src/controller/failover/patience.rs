@@ -58,7 +58,7 @@ impl<'a> SilentAggregator<'a> {
         now: Now,
     ) -> Option<SilentAggregator<'a>> {
         let (group, view) = (state.site.relations.group_of(name)?, state.daemons.up(name)?);
-        let owned = state.planner_of(name).map(|planner| planner.owned_by(name)).unwrap_or_default();
+        let owned = state.planner_of(name).map_or_default(|planner| planner.owned_by(name));
         let sets = view.offered_sets().max(state.set_counts().of(name, owned).into_values().sum());
         Some(SilentAggregator { state, name, group, view, sets, since, now })
     }
@@ -85,7 +85,7 @@ impl<'a> SilentAggregator<'a> {
             Duration::ZERO => Duration::ZERO,
             longest => (2 * longest + SILENCE_MARGIN).min(self.limits().limit),
         };
-        let free = self.free_wait_end().map_or(Duration::ZERO, |end| end - self.now.wall_at(self.since));
+        let free = self.free_wait_end().map_or_default(|end| end - self.now.wall_at(self.since));
         self.since + for_work.max(free).min(MAX_PATIENCE).max(for_silences)
     }
 

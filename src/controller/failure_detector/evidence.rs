@@ -69,10 +69,8 @@ pub(super) fn evidence(
             && fetched_after >= since
         {
             let timing = producer.flow.timing.or_else(|| assumed_timing(site, downstream));
-            evidence = Some(Evidence::Alive {
-                fetched_after,
-                next_within: timing.map_or(Duration::ZERO, |timing| timing.at_most),
-            });
+            evidence =
+                Some(Evidence::Alive { fetched_after, next_within: timing.map_or_default(|timing| timing.at_most) });
         }
     }
     evidence

@@ -180,7 +180,7 @@ pub(crate) fn for_released_sets(
 
 /// Returns what an aggregator's reconciler must know about the producers of its boosts.
 pub(crate) fn sources_of(state: &ClusterState, aggregator: &Name, now: MonoTime) -> BoostSources {
-    let producers = state.daemons.boosts(aggregator).map(Boosts::producers).unwrap_or_default();
+    let producers = state.daemons.boosts(aggregator).map_or_default(Boosts::producers);
     let is_busy = |producer: &&Name| {
         let upstream = state.producer_of(&Connection::new(aggregator, producer)).map(|producer| &producer.daemon);
         upstream

@@ -64,7 +64,7 @@ impl<'a> PlanContext<'a> {
     /// Returns whether all storage policies that work on an aggregator, and more, work on another member.
     pub(crate) fn lacks_policies(self, aggregator: &Name) -> bool {
         let failing = |view: &'a DaemonView| view.failing_policies().collect::<BTreeSet<_>>();
-        let own = self.views.up(aggregator).map(failing).unwrap_or_default();
+        let own = self.views.up(aggregator).map_or_default(failing);
         let mut others = self.up().filter(|(_, other)| other.source.is_configured).map(|(_, other)| failing(other));
         !own.is_empty() && others.any(|other| other.len() < own.len() && other.is_subset(&own))
     }

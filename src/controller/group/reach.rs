@@ -38,7 +38,7 @@ pub(super) fn of_advertised(
 
     let reach = |Producer { name, daemon, .. }: &Producer| {
         let presence = presences.get(name);
-        let mut connected_to = presence.map(|presence| Arc::clone(&presence.connected_to)).unwrap_or_default();
+        let mut connected_to = presence.map_or_default(|presence| Arc::clone(&presence.connected_to));
         let mut targets = context.site.advertised_within(context.name, daemon).cloned().unwrap_or_else(|| {
             // Only the aggregators know where an unlisted sampler advertises itself, and they forget it at a restart.
             let listed_by = presence.into_iter().flat_map(|presence| &presence.listed_by).copied();

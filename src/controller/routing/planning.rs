@@ -135,7 +135,7 @@ impl Controller {
     fn update_member_reconcilers(&mut self, group: &Name, awaits_sets: bool, now: Now) {
         let Some(context) = plan_context::for_group(&self.state, self.plan_inputs(), group, now) else { return };
         let partly_connected =
-            self.state.planners.get(group).map(|planner| planner.partly_connected(context)).unwrap_or_default();
+            self.state.planners.get(group).map_or_default(|planner| planner.partly_connected(context));
         let reception_of = |name: &Name| {
             let has_timed_out = self.state.daemons.contact(name).has_timed_out();
             (name.clone(), advertisements::reception_of(&self.state, name, &partly_connected, has_timed_out, now))

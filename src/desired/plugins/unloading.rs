@@ -62,8 +62,7 @@ impl DaemonPlugins<'_> {
         if steps.is_empty() || !takes_policies || !store_plugins::needs_placeholder(library, self.version) {
             return steps;
         }
-        policies::placeholder(name, self.observed)
-            .map_or_else(Vec::new, |first| first.into_iter().chain(steps).collect())
+        policies::placeholder(name, self.observed).map_or_default(|first| first.into_iter().chain(steps).collect())
     }
 
     /// Returns the plugins that were removed from the configuration and are still loaded, each with its name on the

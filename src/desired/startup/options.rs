@@ -58,7 +58,7 @@ pub(crate) fn default_memory_variable(daemon: &Daemon) -> Option<(&'static str, 
 pub enum OptionError {
     #[error(
         "unknown ldmsd option `{option}`{}",
-        .meant.map(|word| format!("; did you mean `{word}`?")).unwrap_or_default()
+        .meant.map_or_default(|word| format!("; did you mean `{word}`?"))
     )]
     Unknown {
         option: String,

@@ -62,8 +62,7 @@ impl Comparison<'_> {
         for daemons in alike.values() {
             let [was, is] = self.configs_of(daemons[0]);
             let groups = sites.map(|site| site.relations.group_of(daemons[0]));
-            let [updaters_before, updaters] =
-                sites.map(|site| site.group_of(daemons[0]).map(Updaters::of).unwrap_or_default());
+            let [updaters_before, updaters] = sites.map(|site| site.group_of(daemons[0]).map_or_default(Updaters::of));
             let successors = updaters_before.successors(&updaters);
             let drops_sets = LazyCell::new(|| {
                 groups[0]
@@ -365,7 +364,7 @@ fn assess(
     };
     let is_renamed = now.is_some_and(|(other, _)| other != object);
     let is = now.map(|(_, is)| is);
-    let changed = was.zip(is).map(|(was, is)| differing(was, is)).unwrap_or_default();
+    let changed = was.zip(is).map_or_default(|(was, is)| differing(was, is));
     let samples = was.or(is)?.contains_key("interval");
     let groups = site.relations.groups_above(daemon).chain(site.relations.group_of(daemon));
     let is_subscribed_to = groups.map(|group| &site.cluster.groups[group]).any(|group| !group.subscriptions.is_empty());

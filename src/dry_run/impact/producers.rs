@@ -92,7 +92,7 @@ fn config_with_all_producers(site: &IndexedCluster, group: &Name) -> DaemonConfi
     let assignment = Arc::new(Assignment { has_all: true, ..Assignment::default() });
     let roles = Roles { assignment, ..Roles::default() };
     let aggregator = site.cluster.groups[group].aggregators.first();
-    aggregator.map(|aggregator| site.daemon_config(aggregator, &roles, &Observation::default())).unwrap_or_default()
+    aggregator.map_or_default(|aggregator| site.daemon_config(aggregator, &roles, &Observation::default()))
 }
 
 /// Returns the old and new options of the producers that are in both configurations but defined differently.

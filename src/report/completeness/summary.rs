@@ -235,7 +235,7 @@ impl Record {
 }
 
 fn expand(nodes: &str) -> Vec<Name> {
-    Hostlist::parse(nodes).map(|list| list.expand_as()).unwrap_or_default()
+    Hostlist::parse(nodes).map_or_default(|list| list.expand_as())
 }
 
 fn overlap_ms(few: &RangeSet<u64>, many: &RangeSet<u64>) -> u64 {

@@ -100,7 +100,7 @@ pub(super) fn sentence(status: &Status, conditions: &[Condition], drained: &str)
             let loses_others = status.findings.iter().any(|condition| condition.lost == Some(0));
             let others = if loses_others { ", other samples are lost" } else { "" };
             let missing = format!("{} {verb}{others}", pluralize(sets, "metric set"));
-            lost.map(|lost| format!("{lost}, ")).unwrap_or_default() + &missing
+            lost.map_or_default(|lost| format!("{lost}, ")) + &missing
         }
     };
     let also = |count, thing, state: &str| match count {
@@ -120,7 +120,7 @@ pub(super) fn sentence(status: &Status, conditions: &[Condition], drained: &str)
     };
     let are_misdated = status.findings.iter().any(|condition| condition.is_misdated);
     let clocks = if are_misdated { ", with a wrong clock" } else { "" };
-    let but = alarm.filter(|_| sounds_well).map(|alarm| format!(", but {}", describe_alarm(alarm))).unwrap_or_default();
+    let but = alarm.filter(|_| sounds_well).map_or_default(|alarm| format!(", but {}", describe_alarm(alarm)));
     format!("{collection}{clocks}{down}{drained}{refused}{leader}{but}")
 }
 

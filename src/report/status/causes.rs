@@ -49,7 +49,7 @@ impl Status {
         let endpoints = cluster.daemons.get(daemon).into_iter().flat_map(|daemon| &daemon.endpoints);
         let mut names = endpoints.map(|endpoint| &endpoint.name).chain([daemon]);
         let own = names.find_map(|name| self.address_of(cluster, condition, name, false));
-        condition.advice.replacen(&format!(" {example}"), &own.map(|own| format!(" {own}")).unwrap_or_default(), 1)
+        condition.advice.replacen(&format!(" {example}"), &own.map_or_default(|own| format!(" {own}")), 1)
     }
 
     /// Returns a sentence with the address at which a daemon or producer of a condition cannot be reached.

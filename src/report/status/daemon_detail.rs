@@ -204,7 +204,7 @@ impl DetailBuilder<'_> {
                 .filter_map(|plugin| Some((plugin.instance.clone(), plugin.interval.as_ref()?.in_units())))
                 .collect(),
             stored_intervals: thinned.filter(|(_, groups)| !groups.is_empty()).collect(),
-            subscriptions: self.status.aggregator(name).map(|own| own.subscriptions.clone()).unwrap_or_default(),
+            subscriptions: self.status.aggregator(name).map_or_default(|own| own.subscriptions.clone()),
             paths: self.paths((name, passage), name, &findings_for(name, self.status), &mut Vec::new()),
             refusals: self.refusals_of_daemon(name).cloned().collect(),
             conditions: conditions_of(self.cluster, self.status, name, passage),
@@ -278,8 +278,7 @@ impl DetailBuilder<'_> {
             visited.push(group.clone());
             let on = aggregator
                 .as_ref()
-                .map(|aggregator| self.paths((source, passage), aggregator, findings, visited))
-                .unwrap_or_default();
+                .map_or_default(|aggregator| self.paths((source, passage), aggregator, findings, visited));
             visited.pop();
             let is_refused = |policy: &Name| {
                 let fails_on = |name| {
@@ -351,8 +350,7 @@ pub(crate) fn about(detail: &DaemonDetail, status: &Status) -> Vec<String> {
     lines.extend(status.version_of(&detail.daemon).map(|version| format!("LDMS: {}", printable(version))));
     lines.extend(detail.newest_age_s.map(|age_s| format!("newest sample: {} ago", format_elapsed(age_s * 1_000))));
     if !detail.plugins.is_empty() {
-        let every =
-            |plugin| detail.intervals.get(plugin).map(|interval| format!(" every {interval}")).unwrap_or_default();
+        let every = |plugin| detail.intervals.get(plugin).map_or_default(|interval| format!(" every {interval}"));
         let plugins: Vec<String> = detail.plugins.iter().map(|plugin| format!("{plugin}{}", every(plugin))).collect();
         // maestro has not seen what such a daemon runs.
         let label = if detail.state == DaemonState::Unknown { "configured plugins" } else { "plugins" };
@@ -419,7 +417,7 @@ fn steps(path: &DataPath) -> Vec<String> {
     let step = path.aggregator.as_ref().map_or_else(|| format!("no aggregator of {}", path.group), Name::to_string);
     let problem = |why: &UncollectedReason| format!(" (not collected: {why})");
     let stores = (!path.stores.is_empty()).then(|| format!("stores {}", comma_separated(&path.stores)));
-    std::iter::once(step + &path.why.as_ref().map(problem).unwrap_or_default()).chain(stores).collect()
+    std::iter::once(step + &path.why.as_ref().map_or_default(problem)).chain(stores).collect()
 }
 
 fn comma_separated(names: &[Name]) -> String {

@@ -194,11 +194,7 @@ pub fn nodes(
         let mut not_stored: Vec<String> = Vec::new();
         for group in relations.sampler_groups_of(name) {
             let schemas = unstored.entry(group).or_insert_with(|| {
-                cluster
-                    .samplers
-                    .get(group)
-                    .map(|samplers| samplers.unstored(cluster, relations, |_| true))
-                    .unwrap_or_default()
+                cluster.samplers.get(group).map_or_default(|samplers| samplers.unstored(cluster, relations, |_| true))
             });
             not_stored.extend(schemas.iter().map(ToString::to_string));
         }
@@ -229,7 +225,7 @@ pub fn nodes(
             why: match missing {
                 _ if is_down => String::new(),
                 Some(missing) => missing.why.to_string(),
-                None => losses.first().map(|condition| condition.what.clone()).unwrap_or_default(),
+                None => losses.first().map_or_default(|condition| condition.what.clone()),
             },
             state,
             since_ms,

@@ -48,10 +48,7 @@ impl MetricSet {
     /// Formats the set as a directory entry. `from` is `L` for a local set and `R` for a copy.
     pub fn to_json(&self, from: char) -> String {
         let consistent = if self.sampled_us > 0 && !self.in_transaction { 'C' } else { ' ' };
-        let info = self
-            .hint
-            .as_deref()
-            .map_or_else(String::new, |hint| format!(r#"{{"key":"updt_hint_us","value":"{hint}"}}"#));
+        let info = self.hint.as_deref().map_or_default(|hint| format!(r#"{{"key":"updt_hint_us","value":"{hint}"}}"#));
         format!(
             r#"{{"name":"{}","schema":"{}","digest":"{:016X}","flags":"{consistent}{from} ","meta_size":{},"data_size":{},"heap_size":0,"uid":0,"gid":0,"perm":"-{}","card":{},"array_card":1,"meta_gn":2,"data_gn":3,"timestamp":{{"sec":{},"usec":{}}},"duration":{{"sec":{},"usec":{}}},"info":[{info}]}}"#,
             self.instance,

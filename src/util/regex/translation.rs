@@ -67,7 +67,7 @@ pub(super) fn translate(text: &str) -> Result<String, Untranslatable> {
                     out.insert_str(start, "(?:");
                     out.push(')');
                 }
-                out.push_str(&format!("{{{min},{}}}", max.map(|max| max.to_string()).unwrap_or_default()));
+                out.push_str(&format!("{{{min},{}}}", max.map_or_default(|max| max.to_string())));
                 operand = Some(Operand { start, is_repeated: true });
             }
             Token::BackReference => {

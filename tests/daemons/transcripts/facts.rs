@@ -49,7 +49,7 @@ pub(super) fn state(placeholders: &Placeholders, responses: &[Response], directo
     }
     let sets = directory.iter().map(|set| {
         let hint = set.update_hint.map_or("none".to_owned(), |hint| {
-            format!("{}:{}", hint.interval_us, hint.offset_us.map(|us| us.to_string()).unwrap_or_default())
+            format!("{}:{}", hint.interval_us, hint.offset_us.map_or_default(|us| us.to_string()))
         });
         let perm = format!("{:o}", set.access.mode);
         (set.name.clone(), json!({ "schema": set.schema, "origin": set.origin, "perm": perm, "hint": hint }))

@@ -164,7 +164,7 @@ fn messages() {
 fn records() {
     let framed = |entry: &Entry| {
         let record = entry.record().unwrap_or_default();
-        u16::try_from(record.len()).map(|length| [&length.to_be_bytes()[..], &record].concat()).unwrap_or_default()
+        u16::try_from(record.len()).map_or_default(|length| [&length.to_be_bytes()[..], &record].concat())
     };
     fuzz(wire::records, &seeds_per_direction(&[], framed), WIRE_CASES);
 }

@@ -18,12 +18,12 @@ const STUCK_US: u64 = 5 * SECOND_US;
 impl World {
     pub(crate) fn producers_on(&mut self, aggregator: &Name) -> BTreeMap<Name, ObservedProducer> {
         let text = self.query(aggregator, Verb::PrdcrStatus);
-        text.map(|text| Observation::producers_from(status::parse(&text).unwrap())).unwrap_or_default()
+        text.map_or_default(|text| Observation::producers_from(status::parse(&text).unwrap()))
     }
 
     pub(crate) fn updaters_on(&mut self, aggregator: &Name) -> BTreeMap<Name, ObservedUpdater> {
         let text = self.query(aggregator, Verb::UpdtrStatus);
-        text.map(|text| Observation::updaters_from(status::parse(&text).unwrap(), Vec::new())).unwrap_or_default()
+        text.map_or_default(|text| Observation::updaters_from(status::parse(&text).unwrap(), Vec::new()))
     }
 
     /// Returns the started producers on `aggregator` that belong to an updater.

@@ -31,12 +31,12 @@ impl InspectedDaemon<'_> {
 
     /// Returns the commands that the daemon's current process has executed successfully, in order.
     fn executed(&self) -> &[Command] {
-        self.world.executed.get(self.daemon).map(Vec::as_slice).unwrap_or_default()
+        self.world.executed.get(self.daemon).map_or_default(Vec::as_slice)
     }
 
     fn sets(&self) -> Vec<MetricSet> {
         let daemon = self.world.network.daemon(self.world.host(self.daemon));
-        daemon.map(|daemon| daemon.directory_sets(self.world.now_us())).unwrap_or_default()
+        daemon.map_or_default(|daemon| daemon.directory_sets(self.world.now_us()))
     }
 
     fn is_v44(&self) -> bool {

@@ -236,7 +236,7 @@ impl World {
     /// ldmsd does not show whether the two lookups have raced, so the instance must assume that.
     fn has_unexplained_rival(&mut self, aggregator: &Name, producer: &Name) -> bool {
         let held = self.sets_on(aggregator);
-        let sets = self.producers_on(aggregator).remove(producer).map(|found| found.sets).unwrap_or_default();
+        let sets = self.producers_on(aggregator).remove(producer).map_or_default(|found| found.sets);
         self.now_us() < self.history.maestro_started_us + DEAD_CONNECTIONS_END_US
             && sets.iter().any(|set| !set.state.is_ready() && held.contains(&set.instance))
     }

@@ -24,7 +24,7 @@ impl World {
     pub(crate) fn poll_undrain(&mut self, aggregator: &Name) -> Progress {
         let (status, names) = (self.joined_status(), [aggregator.clone()].into());
         let controller = self.controller_of(&self.group_of(aggregator).unwrap().0);
-        let placement = controller.map(|controller| controller.placement(self.now())).unwrap_or_default();
+        let placement = controller.map_or_default(|controller| controller.placement(self.now()));
         match pending_return(&status, &placement, &names) {
             Ok(Some(awaited)) => Progress::Waits(awaited.to_string()),
             Ok(None) => Progress::Succeeds(unreached_warning(&status, &placement, &names).unwrap_or_default()),

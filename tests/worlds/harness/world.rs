@@ -359,7 +359,7 @@ impl World {
     /// Returns the status that the current instance reports. The status is empty if that instance is not running.
     pub(crate) fn status(&self) -> Status {
         let now = self.now();
-        let status = self.controller.as_ref().map(|controller| controller.status(now)).unwrap_or_default();
+        let status = self.controller.as_ref().map_or_default(|controller| controller.status(now));
         Status { findings: self.conditions.values().cloned().collect(), ..status }
     }
 

@@ -34,7 +34,7 @@ const HAZARDOUS: [(&str, LdmsVersion); 10] = [
 pub(super) fn site(plugins: &[String], store: Option<&str>) -> String {
     let names: String = plugins.iter().map(|line| format!(", {}", line.split(':').next().unwrap())).collect();
     let lines: String = plugins.iter().map(|line| format!("\n  {line}")).collect();
-    let store = store.map_or(String::new(), |store| {
+    let store = store.map_or_default(|store| {
         let rows = if store.contains("kafka") { ", decomposition: /rows.json" } else { "" };
         format!("  store: {store}\nstores: {{ rows: {{ daemons: agg, plugin: store, container: c, schema: meminfo{rows} }} }}")
     });

@@ -138,7 +138,7 @@ pub(super) fn plugins_and_policies(world: &mut World) -> BTreeSet<String> {
 }
 
 fn listed(world: &mut World, daemon: &Name, verb: Verb) -> Vec<Value> {
-    world.query(daemon, verb).map(|text| serde_json::from_str(&text).unwrap()).unwrap_or_default()
+    world.query(daemon, verb).map_or_default(|text| serde_json::from_str(&text).unwrap())
 }
 
 /// Returns the options that a plugin has accepted since it was loaded.

@@ -30,7 +30,7 @@ const FRESH_US: u64 = 3 * SECOND_US;
 
 /// Returns the producers that the first-level group does not collect, grouped by reason.
 fn uncollected(world: &World) -> Vec<Uncollected> {
-    world.status().groups.into_iter().next().map(|group| group.uncollected).unwrap_or_default()
+    world.status().groups.into_iter().next().map_or_default(|group| group.uncollected)
 }
 
 #[test]

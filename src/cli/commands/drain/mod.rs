@@ -130,13 +130,13 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
     {
         bail!("{}. {} Nothing was drained. To drain anyway, add --force", risk.what, risk.advice);
     }
-    let mut readiness = status.as_ref().map(readiness_by_name).unwrap_or_default();
+    let mut readiness = status.as_ref().map_or_default(readiness_by_name);
     if is_guarded {
         for paused in target.entries(StateKind::Paused).await?.into_keys() {
             readiness.entry(paused).or_default().is_paused = true;
         }
     }
-    let cut_off = status.as_ref().map(cut_off_aggregators).unwrap_or_default();
+    let cut_off = status.as_ref().map_or_default(cut_off_aggregators);
     let unstored = unstored_after_drain(&target, &aggregators).await;
     let requested = Exemption { until_up: arguments.until_up, ..arguments.terms.requested() };
     // The guard runs inside the update, so that two commands cannot each leave the other's aggregator as the last one.

@@ -70,7 +70,7 @@ impl<'a> Routes<'a> {
             for plugin in plugins.filter(|plugin| buffered_for(plugin).is_some_and(|time| Some(time) < slowest)) {
                 for stop in self.stops(daemon, plugin).into_iter().filter(|stop| stop.skips) {
                     let [sampled_every, fetched_every] = [plugin.interval.as_ref(), stop.fetched_every]
-                        .map(|time| time.map(Interval::in_units).unwrap_or_default());
+                        .map(|time| time.map_or_default(Interval::in_units));
                     let skip = Skip { group: stop.group, plugin: &plugin.instance, sampled_every, fetched_every };
                     all.entry(skip).or_default().insert(daemon.clone());
                 }

@@ -151,7 +151,7 @@ impl KeepAlive {
         let address = Holder::read(live_key.value()).and_then(|process| {
             process.address(&process.host).filter(|address| !is_loopback(address) || process.is_here())
         });
-        let name = live_member(&self.own.keys.live_keys_root(), live_key).map(|member| member.name).unwrap_or_default();
+        let name = live_member(&self.own.keys.live_keys_root(), live_key).map_or_default(|member| member.name);
         Absence::Occupied { holder: self.own.describe_conflict(&name, &Holder::describe(live_key.value())), address }
     }
 

@@ -333,7 +333,7 @@ impl Family<'_> {
 
     pub(super) fn table_of(&self, place: Place) -> String {
         let Family { container, schema, .. } = *self;
-        format!("{container}{}/{schema}", place.map(|suffix| suffix.to_string()).unwrap_or_default())
+        format!("{container}{}/{schema}", place.map_or_default(|suffix| suffix.to_string()))
     }
 
     /// Returns whether the daemon has ever had a derived policy for the container.

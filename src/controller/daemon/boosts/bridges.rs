@@ -141,7 +141,7 @@ impl Bridges {
                 let own =
                     updaters.filter(|updater| pushes(updater) && !updater.producers.is_disjoint(&config.producers));
                 let asked_at = own.filter_map(|updater| request_time(updater, config, observed, now.wall)).max();
-                *phase = Phase::Until(now.mono + asked_at.map_or(Duration::ZERO, |time| time - now.wall));
+                *phase = Phase::Until(now.mono + asked_at.map_or_default(|time| time - now.wall));
             }
             !config.producers.is_empty() && phase.end().is_some_and(|end| now.mono < end)
         });

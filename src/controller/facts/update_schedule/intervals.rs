@@ -125,7 +125,7 @@ impl Intervals {
         let shortest = group.updaters.iter().filter_map(interval_of).min();
         let hints = LazyCell::new(|| Hints::of(site, group));
         let updaters = group.updaters.iter().filter_map(|updater| {
-            let fetches = fetches.get(&updater.name).map_or(&[][..], Vec::as_slice);
+            let fetches = fetches.get(&updater.name).map_or_default(Vec::as_slice);
             let hinted = fetches.iter().filter(|_| updater.mode == UpdaterMode::Auto);
             let hinted: Vec<Ticks> = hinted.map(|fetch| fetch.ticks).collect();
             let ticks = ticks_of(updater).or(Ticks::of(Some(&updater.interval), None))?;

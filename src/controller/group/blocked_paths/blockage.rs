@@ -93,8 +93,8 @@ impl Blockage {
         let since = stuck.and_then(|view| view.flow.pending_since.or(view.flow.overdue_at)).unwrap_or(now);
         // TCP doubles the pause between its attempts, so the next one can be as far away as the outage was long.
         let connecting = path.view.filter(|view| !view.is_connected);
-        let outage = connecting
-            .map_or(Duration::ZERO, |view| peer_up_since - view.connection_since.unwrap_or(view.readiness_since));
+        let outage =
+            connecting.map_or_default(|view| peer_up_since - view.connection_since.unwrap_or(view.readiness_since));
         Blockage {
             producer: producer.clone(),
             since,

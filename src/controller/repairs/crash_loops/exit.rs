@@ -123,7 +123,7 @@ struct Trial {
 
 impl Trial {
     fn end(&self) -> Option<MonoTime> {
-        let interval = self.sampled.map_or(Duration::ZERO, Ticks::interval).max(self.fetched.interval());
+        let interval = self.sampled.map_or_default(Ticks::interval).max(self.fetched.interval());
         Some(self.fetched_from? + TRIAL_SAMPLES * interval + TRIAL_MARGIN)
     }
 }

@@ -97,7 +97,7 @@ events! {
         effect: DrainEffect,
     } => {
         let cause = if *is_configured { "`drained: true` in the configuration" } else { "`maestro_ctrl drain`" };
-        let at = since_ms.map(|since_ms| format!(" at {} UTC", clock(since_ms, 0))).unwrap_or_default();
+        let at = since_ms.map_or_default(|since_ms| format!(" at {} UTC", clock(since_ms, 0)));
         ClusterEvent::info(format!("aggregator {aggregator} was drained{at} by {cause}"))
             .advice(effect.describe(aggregator))
             .of([aggregator])

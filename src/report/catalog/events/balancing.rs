@@ -124,7 +124,7 @@ events! {
         load: Option<Load>,
     } => {
         let Moving { from, to, producers } = moving;
-        let load = load.map(|load| format!(" with {load}")).unwrap_or_default();
+        let load = load.map_or_default(|load| format!(" with {load}"));
         batch_event(format!("handing over {}{load} from {from} to {to}", list(producers)), moving)
             .measured(MetricUpdate::Moves(cause.label()))
             .in_group(group)

@@ -74,7 +74,7 @@ events! {
 
     /// maestro has started with a YAML file that another maestro process on the same host is using.
     INSTANCE_WAITING = FileInUse { path: PathBuf, pid: Option<i32> } => {
-        let process = pid.map(|pid| format!(" (process {pid})")).unwrap_or_default();
+        let process = pid.map_or_default(|pid| format!(" (process {pid})"));
         ClusterEvent::warning(format!("another maestro instance on this host{process} is using {}", path.display()))
             .advice(WAITING)
     }

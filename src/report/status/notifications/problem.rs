@@ -332,7 +332,7 @@ fn advice(conditions: &[&Condition], daemons: &NameSet) -> String {
         }
     }
     match &by_reason[..] {
-        [] => conditions.first().map(|worst| worst.advice.clone()).unwrap_or_default(),
+        [] => conditions.first().map_or_default(|worst| worst.advice.clone()),
         [(_, advice)] => (*advice).to_owned(),
         all => all.iter().map(|(names, advice)| format!("{}: {advice}", list(names))).join(" "),
     }

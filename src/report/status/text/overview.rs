@@ -62,8 +62,7 @@ fn headline(status: &Status, verdict: Verdict) -> String {
 
 /// Formats the time since `since_ms`, such as ` for 12 min`. Returns an empty string for `None`.
 pub(crate) fn since(status: &Status, since_ms: Option<u64>) -> String {
-    since_ms
-        .map_or_else(String::new, |since_ms| format!(" for {}", format_elapsed(status.at_ms.saturating_sub(since_ms))))
+    since_ms.map_or_default(|since_ms| format!(" for {}", format_elapsed(status.at_ms.saturating_sub(since_ms))))
 }
 
 /// Renders the table of aggregators by group. In each group, aggregators with problems come first.

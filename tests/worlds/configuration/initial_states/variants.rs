@@ -200,7 +200,7 @@ impl ConfigVariant {
 
     pub(crate) fn yaml(&self) -> String {
         let mut yaml = "daemons :\n".to_owned();
-        let environment = self.environment.map(|words| words.replace('=', " : ")).unwrap_or_default();
+        let environment = self.environment.map_or_default(|words| words.replace('=', " : "));
         for (name, host, count, port) in [("sampler", "node", 4, self.port), ("aggregator", "agg", 2, 10_101)] {
             write!(
                 yaml,
@@ -228,17 +228,17 @@ impl ConfigVariant {
 {}        {}
         updaters :
 "#,
-            self.rail.map(|rail| format!("        rail : {rail}\n")).unwrap_or_default(),
+            self.rail.map_or_default(|rail| format!("        rail : {rail}\n")),
             self.unreported_option
         )
         .unwrap();
         for updater in &self.updaters {
-            let offset = updater.offset.map(|offset| format!(", offset : {offset}")).unwrap_or_default();
+            let offset = updater.offset.map_or_default(|offset| format!(", offset : {offset}"));
             let sets: Vec<String> =
                 updater.sets.iter().map(|(regex, field)| format!("{{ regex : '{regex}', field : {field} }}")).collect();
             let (interval, mode, sets) = (updater.interval, updater.mode, sets.join(", "));
-            let perm = updater.perm.map(|perm| format!(", perm : '{perm}'")).unwrap_or_default();
-            let producers = updater.producers.map(|names| format!(", producers : '{names}'")).unwrap_or_default();
+            let perm = updater.perm.map_or_default(|perm| format!(", perm : '{perm}'"));
+            let producers = updater.producers.map_or_default(|names| format!(", producers : '{names}'"));
             writeln!(
                 yaml,
                 "          - {{ interval : {interval}{offset}{perm}{producers}, mode : {mode}, sets : [ {sets} ] }}"

@@ -266,7 +266,7 @@ impl World {
 
     fn current_role(&self) -> String {
         let member = self.etcd.as_ref().and_then(|etcd| etcd.members.get(&self.instance));
-        member.map(|member| member.coordinator.role().to_string()).unwrap_or_default()
+        member.map_or_default(|member| member.coordinator.role().to_string())
     }
 
     /// Probes the daemons for an instance that could reach none of them. The next review acts on the result.

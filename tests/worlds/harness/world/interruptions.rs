@@ -72,7 +72,7 @@ impl World {
     }
 
     fn flush_checkpoint(&mut self) {
-        for write in self.unwritten.as_mut().map(std::mem::take).unwrap_or_default() {
+        for write in self.unwritten.as_mut().map_or_default(std::mem::take) {
             self.write_checkpoint(write);
         }
     }
