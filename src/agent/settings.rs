@@ -18,7 +18,7 @@ const MAX_RESYNCS_PER_SECOND: u32 = 100;
 const MAX_LISTED_SETS_PER_SECOND: u32 = 2_000;
 
 /// The number of a sampler's metric sets never stretches the time between its resyncs beyond this.
-const MAX_RESYNC_INTERVAL_FOR_SETS: Duration = Duration::from_secs(60);
+const MAX_RESYNC_INTERVAL_FOR_SETS: Duration = Duration::from_mins(1);
 
 #[derive(Debug, Clone)]
 pub struct AgentSettings {
@@ -57,7 +57,7 @@ impl Default for AgentSettings {
             probe_interval: Duration::from_secs(1),
             sampler_probe_interval: Duration::from_secs(10),
             probe_deadline: Duration::from_secs(3),
-            resync_interval: Duration::from_secs(60),
+            resync_interval: Duration::from_mins(1),
             sampler_resync_interval: Duration::from_secs(5),
             first_resync_interval: Duration::from_secs(2),
             resync_interval_per_set: Duration::from_millis(5),
@@ -106,7 +106,7 @@ mod tests {
 
     #[test]
     fn resyncs_of_samplers_follow_the_probe_interval_and_the_number_of_sets() {
-        let rare = AgentSettings::with_probe_interval(Duration::from_secs(60));
+        let rare = AgentSettings::with_probe_interval(Duration::from_mins(1));
         assert_eq!([rare.first_resync_interval, rare.sampler_resync_interval].map(|time| time.as_secs()), [120, 300]);
         let interval =
             |(daemons, sets)| AgentSettings::default().scaled_for(daemons).resync_interval_for(sets).as_secs();

@@ -33,7 +33,7 @@ use crate::util::Name;
 const PROGRAM_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long notifications wait for another maestro instance to take over a group of aggregators.
-const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(60);
+const TAKEOVER_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The longest interval between two checks of the status.
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(10);

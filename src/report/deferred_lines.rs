@@ -10,7 +10,7 @@ use crate::util::words::pluralize;
 /// How long the line for further daemons waits.
 const SUMMARY_DELAY: Duration = Duration::from_secs(10);
 /// An event that keeps repeating for the same daemons gets one line in this period.
-pub(super) const FOLDING_PERIOD: Duration = Duration::from_secs(300);
+pub(super) const FOLDING_PERIOD: Duration = Duration::from_mins(5);
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Summary {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// Shorter interruptions are normal: maestro has just started, a daemon is restarting, or a failover is in progress.
 pub(crate) const GRACE_PERIOD: Duration = Duration::from_secs(15);
 /// How long a service that maestro uses may be away without affecting the result: enough for a restart of etcd.
-const TOLERATED_OUTAGE: Duration = Duration::from_secs(60);
+const TOLERATED_OUTAGE: Duration = Duration::from_mins(1);
 
 /// The severity, with the most severe first. The names are part of the JSON.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

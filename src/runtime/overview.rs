@@ -12,7 +12,7 @@ use crate::report::status::{Configuration, Gaps, Maestro, Rollout, Status};
 use crate::report::{Condition, now_ms};
 use crate::util::Name;
 
-const GAP_WINDOW: Duration = Duration::from_secs(86_400);
+const GAP_WINDOW: Duration = Duration::from_hours(24);
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const NO_CONFIGURATION: &str = "there is no configuration yet";
 

@@ -76,7 +76,7 @@ pub fn send(dir: &Path, request: &ControlRequest) -> anyhow::Result<String> {
     let path = socket_path(dir);
     let mut stream =
         StdUnixStream::connect(&path).with_context(|| format!("no simulation runs in {}", dir.display()))?;
-    stream.set_read_timeout(Some(Duration::from_secs(60)))?;
+    stream.set_read_timeout(Some(Duration::from_mins(1)))?;
     writeln!(stream, "{}", serde_json::to_string(request)?)?;
     let mut line = String::new();
     BufReader::new(stream).read_line(&mut line).context("the simulation does not answer")?;

@@ -6,7 +6,7 @@ use crate::report::catalog::events::supervision::{Exit, LdmsdExited};
 use crate::util::{ExponentialBackoff, Name};
 
 const RESTART_BACKOFF: ExponentialBackoff =
-    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(1), max: Duration::from_secs(60) };
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(1), max: Duration::from_mins(1) };
 /// The number of consecutive failures at which the failure is reported as persistent.
 const PERSISTENT_FAILURE_COUNT: u32 = 3;
 

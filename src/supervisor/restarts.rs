@@ -33,7 +33,7 @@ const STABLE_UPTIME: Duration = Duration::from_secs(10);
 /// How long a stable fallback waits for maestro. That outlasts the first backoff of maestro for a daemon that crashes.
 const CONFIGURATION_WAIT: Duration = Duration::from_secs(5);
 /// How long a fallback waits after the second try of the full file. A device or mount can appear minutes after boot.
-const LONG_CONFIGURATION_WAIT: Duration = Duration::from_secs(300);
+const LONG_CONFIGURATION_WAIT: Duration = Duration::from_mins(5);
 /// How long a daemon has to exit after SIGTERM, and again after SIGKILL. A daemon that stores metric sets may have a
 /// lot of data to flush.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -41,7 +41,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_LOG_BYTES: u64 = 100_000_000;
 
 /// How often the log sizes are checked.
-const LOG_CHECK_INTERVAL: Duration = Duration::from_secs(60);
+const LOG_CHECK_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Starts the daemons and restarts those that exit. `stop_requests` counts the operator's stop requests: the first
 /// stops the daemons with SIGTERM, the second kills them immediately. No daemon is left when this function returns.

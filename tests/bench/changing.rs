@@ -21,7 +21,7 @@ const SAMPLERS_PER_HOST: usize = 250;
 /// process runs the aggregators.
 const PARTS: usize = 4;
 /// Long enough for any step on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_mins(5);
 
 /// The number of consecutive changes to measure.
 const ROUNDS: usize = 5;

@@ -7,7 +7,7 @@ use crate::agent::query::Fingerprint;
 use crate::ldmsd::status::SetMemory;
 use crate::util::MonoTime;
 
-const MAX_AGE: Duration = Duration::from_secs(60);
+const MAX_AGE: Duration = Duration::from_mins(1);
 
 /// The latest response, which stands in for later ones while the daemon has the same sets.
 #[derive(Debug)]

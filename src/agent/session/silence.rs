@@ -24,10 +24,10 @@ const GRACE_PERIOD: Duration = Duration::from_millis(250);
 pub(crate) const LATE_REPLY_AGE: Duration = Duration::from_secs(1);
 
 /// The longest wait for an aggregator that may only be busy.
-pub(crate) const MAX_PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const MAX_PATIENCE: Duration = Duration::from_mins(1);
 
 /// The longest wait for a plugin whose configuration has outlasted the usual timeout before.
-const SLOW_PLUGIN_TIMEOUT: Duration = Duration::from_secs(600);
+const SLOW_PLUGIN_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Which delay of the outstanding response has been reported to the controller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -19,7 +19,7 @@ const ACCEPT_TIMEOUT: Duration = CONNECT_TIME.saturating_add(Duration::from_mill
 /// The reports of an aggregator take longer, and are read less often, the more daemons advertise to it.
 const ACCEPT_TIMEOUT_PER_DAEMON: Duration = Duration::from_millis(2);
 /// An overloaded maestro may only be late to learn of a connection. If it never catches up, it still repairs.
-const ACCEPT_TIMEOUT_WHILE_LAGGING: Duration = Duration::from_secs(120);
+const ACCEPT_TIMEOUT_WHILE_LAGGING: Duration = Duration::from_mins(2);
 
 /// What the aggregators to which a daemon advertises itself report about their connections to it.
 #[derive(Debug, Default)]

@@ -18,7 +18,7 @@ use crate::util::{ExponentialBackoff, Name};
 const RECENT_MOVE_PERIOD: Duration = Duration::from_secs(15);
 /// How long a producer may fail to connect, in addition to its `reconnect` interval, before it is re-created.
 const RETRY_BACKOFF: ExponentialBackoff =
-    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(15), max: Duration::from_secs(1_920) };
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(15), max: Duration::from_mins(32) };
 /// The retries take a little more than an hour, which is how long nscd caches a host by default.
 const MAX_RETRIES: u32 = 8;
 

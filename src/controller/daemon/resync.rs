@@ -11,7 +11,7 @@ use crate::util::MonoTime;
 /// The number of resyncs that are allowed without a pause.
 const RESYNC_BURST: u32 = 3;
 /// The time after which one more resync is allowed.
-const RESYNC_INTERVAL: Duration = Duration::from_secs(60);
+const RESYNC_INTERVAL: Duration = Duration::from_mins(1);
 
 /// A token bucket for resyncs, each of which sends a daemon's write-only state again.
 #[derive(Debug, Default)]

@@ -21,7 +21,7 @@ use crate::report::catalog::storage::{
 use crate::util::{MonoTime, Name};
 
 /// A locked container blocks ldmsd at the first row. That is noticed within two update intervals plus this margin.
-const FIRST_ROW_MARGIN: Duration = Duration::from_secs(120);
+const FIRST_ROW_MARGIN: Duration = Duration::from_mins(2);
 
 #[derive(Debug, Default)]
 pub(super) struct StoreState {

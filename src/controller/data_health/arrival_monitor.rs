@@ -61,7 +61,7 @@ const INTERVAL_PER_SET: Duration = Duration::from_millis(2);
 const MIN_INTERVAL: Duration = Duration::from_secs(5);
 /// Replaces [`MIN_INTERVAL`] at startup, and while a set is missing or suspected to be.
 const URGENT_INTERVAL: Duration = Duration::from_secs(2);
-const MAX_INTERVAL: Duration = Duration::from_secs(60);
+const MAX_INTERVAL: Duration = Duration::from_mins(1);
 /// Replaces [`INTERVAL_PER_SET`] before a survey that has been requested.
 const REQUESTED_INTERVAL_PER_SET: Duration = Duration::from_micros(100);
 /// The number of initial surveys that run at [`URGENT_INTERVAL`].

@@ -17,7 +17,7 @@ use crate::util::Name;
 /// The time that an aggregator may take to look up a set.
 const SET_LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 /// The time that a set may take to become ready if its updaters have no interval.
-const DEFAULT_READY_TIMEOUT: Duration = Duration::from_secs(60);
+const DEFAULT_READY_TIMEOUT: Duration = Duration::from_mins(1);
 /// If at most this fraction of an aggregator's set memory is free, lack of memory explains a set that is not ready.
 const LOW_MEMORY_FRACTION: f64 = 1.0 / 8.0;
 

@@ -7,7 +7,7 @@ use crate::config::model::{Cluster, Exemption, Exemptions};
 use crate::util::{Name, WallTime};
 
 /// The minimum length of a drain for [`StoreFailure::Broken`], because a store that works again may fail again.
-const MIN_STORE_FAILURE_DRAIN: Duration = Duration::from_secs(600);
+const MIN_STORE_FAILURE_DRAIN: Duration = Duration::from_mins(10);
 
 /// Why an aggregator must have no producers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

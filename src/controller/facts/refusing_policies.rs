@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::util::{MonoTime, Name};
 
 /// How long an aggregator must have been without a storage policy before its producers are taken away.
-pub(crate) const REFUSAL_GRACE: Duration = Duration::from_secs(60);
+pub(crate) const REFUSAL_GRACE: Duration = Duration::from_mins(1);
 
 /// The survey result for a storage policy that accepts no metric set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

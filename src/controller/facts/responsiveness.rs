@@ -8,7 +8,7 @@ use super::update_schedule::TICK_MARGIN;
 use crate::util::MonoTime;
 
 /// A silence is remembered for this long, or for [`MIN_REMEMBERED_LIMITS`] times its limit if that is longer.
-const MEMORY: Duration = Duration::from_secs(600);
+const MEMORY: Duration = Duration::from_mins(10);
 const MIN_REMEMBERED_LIMITS: u32 = 3;
 /// How long a first silence is remembered if waiting for another would cost samples. A slow daemon gets its producers
 /// back and falls silent again within this time. One that stays prompt had hung.

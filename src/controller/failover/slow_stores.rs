@@ -9,9 +9,9 @@ use crate::util::{ExponentialBackoff, MonoTime, Name};
 
 /// Each failed trial loses or doubles rows.
 const REST: ExponentialBackoff =
-    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(600), max: Duration::from_hours(4) };
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_mins(10), max: Duration::from_hours(4) };
 /// A store that keeps up for this long has recovered.
-const TRIAL: Duration = Duration::from_secs(1_800);
+const TRIAL: Duration = Duration::from_mins(30);
 
 #[derive(Debug, Default)]
 pub(super) struct SlowStores(BTreeMap<Name, Rest>);

@@ -21,7 +21,7 @@ use crate::util::{MonoTime, Name, NameSet, Now};
 /// The usual time from a set's first fetch on the new owner until the downstream levels have the set.
 const USUAL_DOWNSTREAM_DELAY: Duration = Duration::from_secs(1);
 /// How long a takeover waits for its samples, in addition to the sampling and fetch intervals along their path.
-const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(60);
+const ARRIVAL_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A takeover whose producers are being collected, but whose samples have not been seen on the last level.
 #[derive(Debug)]

@@ -30,7 +30,7 @@ const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long after an aggregator has begun to listen all running daemons should have advertised themselves to it.
 const RECEPTION_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long the producer of a removed daemon is expected. After that, its host may belong to an unlisted sampler.
-const REMOVAL_MEMORY: Duration = Duration::from_secs(600);
+const REMOVAL_MEMORY: Duration = Duration::from_mins(10);
 
 /// The advertised producers of one group.
 #[derive(Debug, Default)]

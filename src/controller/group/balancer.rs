@@ -13,7 +13,7 @@ use crate::util::{Name, Now};
 
 /// Metric sets are balanced only when every sampler that is up has reported its own, or this long after the first
 /// placement. Before that, each report would move sets back and forth.
-const WEIGHTS_TIMEOUT: Duration = Duration::from_secs(60);
+const WEIGHTS_TIMEOUT: Duration = Duration::from_mins(1);
 /// How often the group is planned while it waits for samplers to report the weights of their metric sets.
 const WEIGHTS_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the group is planned while an aggregator waits for a downstream connection.

@@ -27,10 +27,10 @@ const FIRST_SAMPLE_TIMEOUT: Duration =
     CONNECT_TIME.saturating_add(SETTLING_TIME).saturating_add(Duration::from_secs(1));
 /// How long a group that has just started waits for the first sample of each producer, unless two update intervals are
 /// longer. Also how long a connection may be missing before the network is suspected.
-const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
+const STARTUP_TIMEOUT: Duration = Duration::from_mins(1);
 /// How long the start of a cluster may take, for each of its daemons. 3,000 advertising samplers took 30 s.
 const START_GRACE_PER_DAEMON: Duration = Duration::from_millis(20);
-const MAX_START_GRACE: Duration = Duration::from_secs(120);
+const MAX_START_GRACE: Duration = Duration::from_mins(2);
 /// How long a daemon that is up may take to advertise itself, and its aggregator to start the producer.
 const ADVERTISEMENT_TIMEOUT: Duration = Duration::from_secs(10);
 

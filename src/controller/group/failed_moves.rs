@@ -19,7 +19,7 @@ use super::plan::PlanContext;
 use crate::util::{MonoTime, Name, NameSet};
 
 /// The time until a move that has failed is tried again.
-pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(300);
+pub(super) const RETRY_PAUSE: Duration = Duration::from_mins(5);
 
 #[derive(Debug, Default)]
 pub(super) struct FailedMoves {

@@ -33,7 +33,7 @@ const REPORT_LEAD: Duration = Duration::from_millis(50);
 const DISCONNECTION_TIME: Duration = Duration::from_secs(3);
 /// A new owner that is not ready after this time is considered unable to collect the producer. Long
 /// intervals extend it.
-const HANDOVER_TIMEOUT: Duration = Duration::from_secs(60);
+const HANDOVER_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The next step of a handover.
 enum Step {

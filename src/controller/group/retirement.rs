@@ -19,7 +19,7 @@ use crate::util::{MonoTime, Name};
 
 /// For this long after the first plan, an absent daemon that maestro does not manage may have been renamed. After that, it
 /// counts as off.
-const UNMANAGED_RENAME_TIMEOUT: Duration = Duration::from_secs(60);
+const UNMANAGED_RENAME_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Returns the producers that each aggregator must stop.
 pub(super) fn retired_producers<'a>(

@@ -23,7 +23,7 @@ use crate::util::{MonoTime, Name, NameSet};
 
 /// The producers that are still not being collected this long after a failure are reported. Long intervals
 /// extend it.
-const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(60);
+const TAKEOVER_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The takeovers in progress in one group, oldest first.
 #[derive(Debug, Default)]

@@ -12,7 +12,7 @@ use crate::controller::state::ClusterState;
 use crate::util::{MonoTime, Name, Now};
 
 /// The longest time for which the handovers of one level delay those of the next, at short intervals.
-const MAX_HANDOVER_BLOCK: Duration = Duration::from_secs(60);
+const MAX_HANDOVER_BLOCK: Duration = Duration::from_mins(1);
 
 /// What planners read from other components. The fields are described at [`PlanContext`].
 #[derive(Clone, Copy)]

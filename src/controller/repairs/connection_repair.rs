@@ -23,9 +23,9 @@ const DEAD_CONNECTION_PROBE_INTERVAL: Duration = Duration::from_millis(150);
 const MAX_PRODUCERS_PER_PROBE: usize = 50;
 /// The backoff between restarts of a producer whose metric sets are stuck.
 const STUCK_BACKOFF: ExponentialBackoff =
-    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(60), max: Duration::from_secs(3_600) };
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_mins(1), max: Duration::from_hours(1) };
 /// A connection that has not been stuck for this long starts its backoff again.
-const HEALTHY_PERIOD: Duration = Duration::from_secs(300);
+const HEALTHY_PERIOD: Duration = Duration::from_mins(5);
 /// TCP recovers from a shorter outage as soon as a new connection would, and maestro notices a hung daemon in this time.
 const MIN_DEAD_TIME: Duration = Duration::from_secs(10);
 

@@ -35,7 +35,7 @@ use crate::util::{ExponentialBackoff, MonoTime, Name, Now};
 const CRASH_WINDOW: Duration = Duration::from_secs(10);
 /// A few consecutive crashes cause no backoff, because they may be restarts by an operator.
 const BACKOFF: ExponentialBackoff =
-    ExponentialBackoff { free_retries: 3, initial: Duration::from_secs(10), max: Duration::from_secs(300) };
+    ExponentialBackoff { free_retries: 3, initial: Duration::from_secs(10), max: Duration::from_mins(5) };
 /// The maximum backoff while no other member of the group is up, because the producers are not collected meanwhile.
 const MAX_BACKOFF_OF_LAST_MEMBER: Duration = Duration::from_secs(10);
 /// This many restarts by an operator do not all come at the moment of a fetch.

@@ -16,7 +16,7 @@ use crate::util::{MonoTime, Name};
 
 /// The time limit for the aggregators to disconnect. A slow one needs several attempts to stop a producer between two
 /// ticks, and a deletion without it can lose its sets permanently.
-const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(60);
+const DISCONNECT_TIMEOUT: Duration = Duration::from_mins(1);
 /// The time limit for the daemons to apply their changes.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -18,7 +18,7 @@ use crate::report::{DownCause, DownReason};
 use crate::util::{MonoTime, Name};
 
 /// How long after maestro's start a part of the name service may still be missing, although some daemons can be reached.
-const NAME_SERVICE_DELAY: Duration = Duration::from_secs(60);
+const NAME_SERVICE_DELAY: Duration = Duration::from_mins(1);
 
 #[derive(Debug, Default)]
 pub(crate) struct HealthEvents {

@@ -32,9 +32,9 @@ use crate::util::{ExponentialBackoff, Name};
 const LATE_SAMPLE_MARGIN: Duration = Duration::from_secs(1);
 /// The delay before a plugin is started again if the previous start did not make it sample.
 const RESTART_BACKOFF: ExponentialBackoff =
-    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(10), max: Duration::from_secs(600) };
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(10), max: Duration::from_mins(10) };
 /// A plugin is reloaded if starting it does not help. Reloads are rare because they delete its sets on all levels.
-const MIN_RELOAD_INTERVAL: Duration = Duration::from_secs(3_600);
+const MIN_RELOAD_INTERVAL: Duration = Duration::from_hours(1);
 
 /// Returns whether a plugin that should sample every `interval` is overdue after `stalled_for` without a sample.
 fn is_late(stalled_for: Duration, interval: Duration) -> bool {

@@ -213,7 +213,7 @@ mod tests {
         let (commands, late) = file_commands(&given).unwrap();
         assert_eq!(commands.iter().map(ToString::to_string).collect::<Vec<_>>(), ["log_level level=DEBUG name=store"]);
         assert_eq!((late, runtime_commands(&given).len()), (vec!["sampler.meminfo.mem".to_owned()], 2));
-        assert_eq!(log_rotation_interval(&given), Some(Duration::from_secs(86_400)));
+        assert_eq!(log_rotation_interval(&given), Some(Duration::from_hours(24)));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 /// The deadline for anything that must happen. Only a failing test waits this long, so it allows for a very busy machine.
-pub const TIMEOUT: Duration = Duration::from_secs(180);
+pub const TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Polls until `poll` returns a value. Panics if that takes longer than `deadline`.
 pub async fn eventually<T>(what: &str, deadline: Duration, mut poll: impl AsyncFnMut() -> Option<T>) -> T {

@@ -18,7 +18,7 @@ use crate::cluster::Shape;
 use crate::usage::CpuRecord;
 
 /// Long enough for a simulation to start on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_mins(2);
 /// The number of metric sets per sampler.
 const SETS: usize = 2;
 

@@ -69,7 +69,7 @@ impl Server {
             }
         });
         let connect = async || TcpStream::connect(&server.address).await.ok();
-        eventually("the server is listening", Duration::from_secs(60), connect).await;
+        eventually("the server is listening", Duration::from_mins(1), connect).await;
         server
     }
 

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 const JOBS_PER_CORE: usize = 5;
 /// Starting all clusters at once would overload the machine.
 const START_EVERY: Duration = Duration::from_secs(2);
-const PROGRESS_EVERY: Duration = Duration::from_secs(60);
+const PROGRESS_EVERY: Duration = Duration::from_mins(1);
 
 /// Returns the results in the order in which they have finished. `print` gets each at once, with a text for the progress.
 pub(crate) fn play_side_by_side<C: Sync, R: Send>(

@@ -83,11 +83,11 @@ impl fmt::Display for Awaited {
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long `--wait` continues without a leader. That covers a restart of maestro and an election.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 /// maestro moves the producers of an aggregator that is cut off within this time.
 const BYPASS_TIME: Duration = Duration::from_secs(40);
 /// A store that has not begun to work in this time needs an operator.
-const STORE_PATIENCE: Duration = Duration::from_secs(60);
+const STORE_PATIENCE: Duration = Duration::from_mins(1);
 
 /// Returns the status if an instance leads, and otherwise the reason.
 pub(crate) async fn leader_status(maestro: &Finder) -> Result<Status, String> {

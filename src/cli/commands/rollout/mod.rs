@@ -26,7 +26,7 @@ use progress::{LoadedChange, Progress, Snapshot};
 /// A problem that lasts this long is not just a step of the change. It exceeds the usual `reconnect` of 20 s.
 const PROBLEM_TIME: Duration = Duration::from_secs(30);
 /// The samples of longer intervals are not awaited.
-const MAX_AWAITED_INTERVAL: Duration = Duration::from_secs(120);
+const MAX_AWAITED_INTERVAL: Duration = Duration::from_mins(2);
 
 #[derive(Debug, Clone, Copy, Args)]
 pub(super) struct WaitOptions {

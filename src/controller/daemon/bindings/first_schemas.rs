@@ -18,7 +18,7 @@ use crate::ldmsd::{PluginLibrary, PluginProperty};
 use crate::util::Name;
 
 /// The new nodes lose their rows during the wait, so a schema with a longer interval is worse than the one crash.
-const MAX_OPENING_INTERVAL: Duration = Duration::from_secs(60);
+const MAX_OPENING_INTERVAL: Duration = Duration::from_mins(1);
 
 fn can_crash(configured: &PolicyWanted) -> bool {
     PluginLibrary::named(&configured.library).has(PluginProperty::CrashesOn200Metrics)

@@ -17,7 +17,7 @@ use crate::ldmsd::{PluginLibrary, PluginProperty, csv_options};
 use crate::util::Name;
 
 /// How long a derived policy outlasts the last set with its list. A reboot of its nodes then needs no new binding.
-const UNUSED_POLICY_LIFETIME: Duration = Duration::from_secs(3_600);
+const UNUSED_POLICY_LIFETIME: Duration = Duration::from_hours(1);
 
 /// The offered sets, each with its producer, by schema.
 type SetsBySchema<'a> = HashMap<&'a str, Vec<(&'a Name, &'a ObservedProducerSet)>>;

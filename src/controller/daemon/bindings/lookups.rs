@@ -16,7 +16,7 @@ const LOOKUP_INTERVAL_US: i64 = 20_000;
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Each attempt can cost the producer's other sets a sample.
 const BINDING_BACKOFF: ExponentialBackoff =
-    ExponentialBackoff { free_retries: 2, initial: Duration::from_secs(10), max: Duration::from_secs(3_600) };
+    ExponentialBackoff { free_retries: 2, initial: Duration::from_secs(10), max: Duration::from_hours(1) };
 
 /// The set to which a policy must bind.
 #[derive(Debug)]

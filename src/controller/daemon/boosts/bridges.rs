@@ -19,7 +19,7 @@ use crate::util::{MonoTime, Name, Now, WallTime};
 /// How long a stop waits for its bridges to run.
 const START_TIMEOUT: Duration = Duration::from_secs(3);
 /// A bridge ends after this time if its stop has not happened. A stop that is still needed then gets a new one.
-const STOP_TIMEOUT: Duration = Duration::from_secs(60);
+const STOP_TIMEOUT: Duration = Duration::from_mins(1);
 /// The least distance between the ticks of two updaters that keeps their work apart.
 const MIN_TICK_DISTANCE: Duration = Duration::from_millis(10);
 /// A bridge lasts for at most this many ticks of a push updater.

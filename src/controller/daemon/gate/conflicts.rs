@@ -15,9 +15,9 @@ use crate::util::{ExponentialBackoff, MonoTime};
 /// The delay of each correction (a revert of another writer's change). The first few are not delayed, because they may
 /// be due to an operator at work.
 const CORRECTION_BACKOFF: ExponentialBackoff =
-    ExponentialBackoff { free_retries: 3, initial: Duration::from_secs(60), max: Duration::from_secs(3_600) };
+    ExponentialBackoff { free_retries: 3, initial: Duration::from_mins(1), max: Duration::from_hours(1) };
 /// The count of corrections is reset when none has been needed for this long.
-const WRITER_CONFLICT_TIMEOUT: Duration = Duration::from_secs(600);
+const WRITER_CONFLICT_TIMEOUT: Duration = Duration::from_mins(10);
 /// How long a new assignment or configuration bypasses the backoff.
 const BYPASS_DURATION: Duration = Duration::from_secs(30);
 

@@ -23,14 +23,14 @@ const EINVAL: i32 = 22;
 const INITIAL_BUSY_DELAY: Duration = Duration::from_millis(100);
 /// The first delay after any other result.
 const INITIAL_RETRY_DELAY: Duration = Duration::from_secs(1);
-const MAX_DELAY: Duration = Duration::from_secs(60);
+const MAX_DELAY: Duration = Duration::from_mins(1);
 /// The longest delay of an accepted change that stops something. Each repetition loses samples, so a
 /// minute is too short.
-const MAX_STOP_DELAY: Duration = Duration::from_secs(3_600);
+const MAX_STOP_DELAY: Duration = Duration::from_hours(1);
 /// An object that still responds with EBUSY when its retry delay has grown to this is considered permanently busy.
 const PERMANENTLY_BUSY_DELAY: Duration = INITIAL_BUSY_DELAY.saturating_mul(8);
 /// How long a change that is no longer needed is remembered, counted from its retry time.
-const REFUSAL_RETENTION: Duration = Duration::from_secs(60);
+const REFUSAL_RETENTION: Duration = Duration::from_mins(1);
 /// After this number of changes to an object, any further change waits. That allows three rounds of two changes each,
 /// such as a deletion and an addition.
 const FREE_ATTEMPTS: u32 = 6;

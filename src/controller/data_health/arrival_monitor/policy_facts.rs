@@ -17,7 +17,7 @@ use crate::util::{ExponentialBackoff, MonoTime, Name, NameSet};
 
 const MAX_LOOKUPS_PER_SURVEY: usize = 8;
 const LOOKUP_BACKOFF: ExponentialBackoff =
-    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(10), max: Duration::from_secs(3_600) };
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(10), max: Duration::from_hours(1) };
 /// Up to this number, digests are remembered although no set has them. The next job may bring one back.
 const MAX_UNUSED_DIGESTS: usize = 256;
 

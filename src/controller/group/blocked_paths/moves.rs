@@ -25,14 +25,14 @@ use crate::util::{ExponentialBackoff, MonoTime, Name, NameSet};
 /// The turn of each owner. The first includes a reconnection, and outlasts the 16 s in which TCP closes the connections
 /// of an idle member that is cut off too.
 pub(super) const TURN: ExponentialBackoff =
-    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(20), max: Duration::from_secs(300) };
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(20), max: Duration::from_mins(5) };
 /// Either level can bypass a blocked connection between two aggregators. The one that is less likely to be at fault
 /// waits this much longer.
 const PRECEDENCE: Duration = Duration::from_secs(12);
 /// Only a survey shows that the other members deliver, and a large cluster has one only every minute. A new blockage
 /// therefore asks for them this often, during its first turns.
 const SURVEY_INTERVAL: Duration = Duration::from_secs(10);
-const SURVEY_PERIOD: Duration = Duration::from_secs(120);
+const SURVEY_PERIOD: Duration = Duration::from_mins(2);
 
 impl Blockages {
     /// Gives each producer whose owner has had its turn to another member.

@@ -31,7 +31,7 @@ use crate::util::{ExponentialBackoff, MonoTime, Name};
 /// The time between two rounds for the blockages that are younger than [`RECENT`]. The older ones have separate rounds,
 /// [`RETRY_PAUSE`] apart, so that the nodes that are off delay no new blockage.
 const SHORT_PAUSE: Duration = Duration::from_secs(40);
-const RECENT: Duration = Duration::from_secs(600);
+const RECENT: Duration = Duration::from_mins(10);
 /// A producer whose daemon responds to maestro visits each member this often, whatever the rounds do.
 const LONGEST_WAIT: Duration = Duration::from_hours(1);
 /// The wait between two rounds of a producer that connects without delivering, as with a wrong MTU. Each connection may

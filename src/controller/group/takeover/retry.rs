@@ -23,7 +23,7 @@ use crate::util::{ExponentialBackoff, MonoTime, Name};
 /// How long each owner in turn may take to connect, counted from when a producer of the takeover last became ready or
 /// got another owner.
 const BACKOFF: ExponentialBackoff =
-    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(5), max: Duration::from_secs(300) };
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(5), max: Duration::from_mins(5) };
 /// The additional time for starting a producer or looking up its sets, beyond one update interval.
 const STALLED_LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 

@@ -9,13 +9,13 @@ use crate::util::{ExponentialBackoff, MonoTime, Name};
 
 /// Each new attempt of a fatal policy costs a crash.
 const RETRY_BACKOFF: ExponentialBackoff =
-    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(60), max: Duration::from_secs(3_600) };
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_mins(1), max: Duration::from_hours(1) };
 /// The crash for a derived container costs the rows of all other nodes too, and only an operator can end it.
 const NEW_CONTAINER_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_mins(15), max: Duration::from_hours(4) };
 /// A trial that gets no samples, for example because other aggregators have all producers, proves nothing.
 /// After this time, it ends the search.
-const MAX_EMPTY_TRIAL: Duration = Duration::from_secs(300);
+const MAX_EMPTY_TRIAL: Duration = Duration::from_mins(5);
 /// A policy that runs again is cleared after this time without any samples, as on a spare aggregator.
 const MAX_UNPROVEN: Duration = RETRY_BACKOFF.max;
 

@@ -16,7 +16,7 @@ use crate::util::{ExponentialBackoff, Name, NameSet, printable};
 
 /// The delay before a failed notification is retried.
 const RETRY_BACKOFF: ExponentialBackoff =
-    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(5), max: Duration::from_secs(300) };
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(5), max: Duration::from_mins(5) };
 
 /// How long periodic checks may take to find a problem again, after maestro has restarted or the daemon has returned.
 const REDISCOVERY_TIMEOUT_MS: u64 = 90_000;
