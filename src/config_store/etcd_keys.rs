@@ -258,7 +258,7 @@ impl ClusterKeys {
 /// Returns the exclusive end of the range of keys with the prefix `root`, which ends with a slash. In ASCII, `0`
 /// follows `/`.
 pub(super) fn prefix_end(root: &str) -> String {
-    format!("{}0", root.strip_suffix('/').unwrap_or(root))
+    format!("{}0", root.trim_suffix('/'))
 }
 
 /// Returns the first segment of an etcd key, which is the cluster name. Returns `None` if the key does not begin with a

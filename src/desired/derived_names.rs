@@ -39,7 +39,7 @@ impl Suffix {
 
     /// Splits a name that has the form of a derived one. The caller must check that the file has no policy of that name.
     pub(crate) fn split(name: &str) -> Option<(&str, Suffix)> {
-        let rest = name.strip_suffix(PACKED).unwrap_or(name);
+        let rest = name.trim_suffix(PACKED);
         let (configured, digits) = rest.rsplit_once('-')?;
         let suffix = Suffix { digits: u64::from_str_radix(digits, 16).ok()?, is_packed: rest.len() < name.len() };
         (digits.len() == DIGEST_DIGITS && suffix.to_string() == name[configured.len()..])

@@ -35,7 +35,7 @@ pub(crate) fn parse_allowed_host(text: &str) -> Result<String, String> {
     let name = text.trim();
     let is_label =
         |label: &str| !label.is_empty() && label.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
-    if ip(name).is_some() || name.strip_suffix('.').unwrap_or(name).split('.').all(is_label) {
+    if ip(name).is_some() || name.trim_suffix('.').split('.').all(is_label) {
         return Ok(name.to_owned());
     }
     let problem = if name.contains('/') {

@@ -60,7 +60,7 @@ impl LineReader<'_> {
         }
         for line in lines {
             let path = match line.words.as_slice() {
-                [verb, path] if verb == "include" => path.strip_prefix("path=").unwrap_or(path),
+                [verb, path] if verb == "include" => path.trim_prefix("path="),
                 _ => {
                     self.lines.push(line);
                     continue;

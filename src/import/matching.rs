@@ -10,8 +10,8 @@ use crate::util::regex::{METACHARACTERS, Pattern};
 /// the others are compiled only if that is not enough.
 pub(super) fn matcher(expressions: &[String]) -> impl Fn(&str) -> bool {
     let is_plain = |text: &&str| {
-        let inner = text.strip_prefix('^').unwrap_or(text);
-        !inner.strip_suffix('$').unwrap_or(inner).contains(|c| METACHARACTERS.contains(c))
+        let inner = text.trim_prefix('^');
+        !inner.trim_suffix('$').contains(|c| METACHARACTERS.contains(c))
     };
     let (plain, others): (Vec<&str>, Vec<&str>) = expressions.iter().map(String::as_str).partition(is_plain);
     // The dots of a host name match themselves, whether they are escaped or not.

@@ -199,7 +199,7 @@ impl Variables {
     /// value is recorded as an alternative, unless it extends that value.
     pub(crate) fn assign(&mut self, word: &str, is_unconditional: bool) {
         let Some((name, value)) = assignment(word) else { return };
-        let list = value.strip_prefix('(').and_then(|list| list.strip_suffix(')'));
+        let list = value.strip_circumfix('(', ')');
         let mut text = self.text(list.unwrap_or(value));
         let own = name.trim_end_matches('+');
         let before = self.values.get(own);
@@ -320,7 +320,7 @@ pub(crate) fn items(word: &str) -> Box<dyn Iterator<Item = String> + '_> {
 /// Splits `NAME=value` or `NAME+=value` at the `=`.
 pub(crate) fn assignment(word: &str) -> Option<(&str, &str)> {
     let is_name = |name: &str| {
-        let name = name.strip_suffix('+').unwrap_or(name);
+        let name = name.trim_suffix('+');
         name.starts_with(|first: char| first.is_alphabetic() || first == '_')
             && name.chars().all(|c| c.is_alphanumeric() || c == '_')
     };

@@ -213,7 +213,7 @@ fn is_id(text: &str) -> bool {
 
 /// maestro sends `0o640` as `0640`.
 fn is_mode(text: &str) -> bool {
-    (1..=0o4777).contains(&leading_number(text.strip_prefix("0o").unwrap_or(text), 8))
+    (1..=0o4777).contains(&leading_number(text.trim_prefix("0o"), 8))
 }
 
 /// Reads the digits at the start of a text, as `atoi` does.

@@ -53,7 +53,7 @@ impl Launch {
         }
         if let Some(memory) = ["memory", "set_memory"].iter().find_map(|key| daemon.options.get(*key)) {
             // The value may use the syntax of the configuration file command, `size=2GB`.
-            arguments.extend(["-m".into(), size::whole(memory.strip_prefix("size=").unwrap_or(memory)).into()]);
+            arguments.extend(["-m".into(), size::whole(memory.trim_prefix("size=")).into()]);
         }
         Some(Launch::new(program, daemon, arguments))
     }

@@ -72,7 +72,7 @@ impl Process {
         let line = command_line(pid)?;
         // maestro 0.2 passed `-F` to every version of ldmsd. That difference is no reason for a restart.
         let conditions = |word: &&[u8]| *word != FOREGROUND_OPTION.as_bytes();
-        let words = line.strip_suffix(b"\0").unwrap_or(&line).split(|byte| *byte == 0);
+        let words = line.trim_suffix(b"\0").split(|byte| *byte == 0);
         let words: Vec<&[u8]> = words.filter(conditions).collect();
         let program = std::iter::once(launch.program.as_os_str());
         let expected = program.chain(launch.arguments.iter().map(AsRef::as_ref));

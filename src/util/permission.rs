@@ -31,7 +31,7 @@ impl Permission {
 }
 
 fn parse_octal(text: &str) -> Option<u32> {
-    let digits = text.strip_prefix("0o").unwrap_or(text);
+    let digits = text.trim_prefix("0o");
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }

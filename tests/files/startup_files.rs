@@ -234,7 +234,7 @@ fn python_files(case: &str, version: &str) -> BTreeMap<Name, BTreeSet<Line>> {
         let path = entry.unwrap().path();
         let stem = path.file_stem().unwrap().to_str().unwrap();
         let lines: BTreeSet<Line> = commands(&fs::read_to_string(&path).unwrap()).map(Line::parse).collect();
-        let daemons = hostlist::expand(stem.strip_suffix("-samplers").unwrap_or(stem)).unwrap();
+        let daemons = hostlist::expand(stem.trim_suffix("-samplers")).unwrap();
         files.extend(daemons.into_iter().map(|daemon| (Name::from(daemon), lines.clone())));
     }
     files

@@ -179,7 +179,7 @@ async fn prometheus_finds_all_queried_metrics_and_alerts_on_no_aggregator() {
     let expressions = [expressions(&rules), expressions(&dashboard)].concat();
     let (all, name) = (expressions.join("\n"), Regex::new(r"\bmaestro_\w+").unwrap());
     for name in name.find_iter(&all).map(|found| found.as_str()) {
-        let series = format!("# TYPE {} ", name.strip_suffix("_bucket").unwrap_or(name));
+        let series = format!("# TYPE {} ", name.trim_suffix("_bucket"));
         let is_exported = async || get(&maestro.address, "/metrics", "").1.contains(&series).then_some(());
         eventually(&format!("there is {name}"), TIMEOUT, is_exported).await;
     }

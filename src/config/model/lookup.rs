@@ -155,7 +155,7 @@ fn is_same_host(one: &str, other: &str) -> bool {
 fn intended_hostlist(name: &str) -> Option<String> {
     let (first, last) = name.rsplit_once('-')?;
     let (prefix, first) = first.split_at(first.trim_end_matches(|letter: char| letter.is_ascii_digit()).len());
-    let last = last.strip_prefix(prefix).unwrap_or(last);
+    let last = last.trim_prefix(prefix);
     let are_numbers = !prefix.is_empty() && [first, last].iter().all(|text| text.parse::<u64>().is_ok());
     are_numbers.then(|| format!("{prefix}[{first}-{last}]"))
 }

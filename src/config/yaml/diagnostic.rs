@@ -125,7 +125,7 @@ impl Report {
     pub(crate) fn new(file: &str, text: &str) -> Report {
         Report {
             file: file.into(),
-            lines: Lines::new(with_line_feeds(text.strip_prefix('\u{feff}').unwrap_or(text)).into_owned()),
+            lines: Lines::new(with_line_feeds(text.trim_prefix('\u{feff}')).into_owned()),
             diagnostics: RefCell::default(),
             errors: Cell::new(0),
             warnings: Cell::new(0),

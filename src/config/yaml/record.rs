@@ -84,7 +84,7 @@ pub(crate) struct Key {
 impl Key {
     /// Returns the attribute that the key maps to in the command `verb`, if there is exactly one.
     pub(crate) fn attribute(&self, verb: &str) -> Option<&'static str> {
-        let attribute = |command: &&'static str| command.strip_prefix(verb)?.strip_prefix(' ')?.strip_suffix('=');
+        let attribute = |command: &&'static str| command.strip_prefix(verb)?.strip_circumfix(' ', '=');
         let mut attributes = self.commands.iter().filter_map(attribute);
         let first = attributes.next()?;
         if attributes.next().is_none() { Some(first) } else { None }

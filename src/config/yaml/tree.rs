@@ -23,7 +23,7 @@ pub(crate) const PRIVATE_PREFIX: &str = "x-";
 
 /// Parses the single document in `text`. Reports an invalid document and returns `None`.
 pub(crate) fn parse(text: &str, report: &Report) -> Option<Node> {
-    let text = with_line_feeds(text.strip_prefix('\u{feff}').unwrap_or(text));
+    let text = with_line_feeds(text.trim_prefix('\u{feff}'));
     let text = clean_pasted_text(&text);
     let has_secrets = LazyCell::new(|| secrets::are_named_in(&text));
     let build = |text: &str| Builder::default().build(text, || report.safe_prefix.is_some() || *has_secrets);

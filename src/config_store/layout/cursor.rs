@@ -126,7 +126,7 @@ impl<'t> Cursor<'t> {
         let key = self.key_of_line(&mut { error.position.line }).unwrap_or_default();
         // Strip the last key segment from the message, because the error shows the full key.
         let segment = format!("`{}`: ", key.rsplit('/').next().unwrap_or_default());
-        let message = error.message.strip_prefix(&segment).unwrap_or(&error.message).to_owned();
+        let message = error.message.trim_prefix(&segment).to_owned();
         Err(LayoutError::Invalid { key, message })
     }
 

@@ -81,7 +81,7 @@ impl CrashLoops {
         for change in changes {
             let Subject::StoragePolicy(policy) = &change.subject else { continue };
             if change.sends(Verb::StrgpStart) {
-                history.policy_starts.insert(policy.strip_prefix(OPENER_PREFIX).unwrap_or(policy).into(), now);
+                history.policy_starts.insert(policy.trim_prefix(OPENER_PREFIX).into(), now);
             } else {
                 history.policy_starts.remove(policy);
             }

@@ -36,7 +36,7 @@ pub(super) fn expand(path: &str, text: &str, find: &dyn Fn(&str) -> Vec<Configur
         let matching = find(&format!("{directory}/{name_prefix}*{after}"));
         let names = matching.iter().filter_map(|file| {
             let name = file.path.rsplit('/').next()?;
-            name.strip_prefix(name_prefix)?.strip_suffix(after)
+            name.strip_circumfix(name_prefix, after)
         });
         let texts: Vec<String> = names.map(|name| fill(&text, &BTreeMap::from([(specifier, name)]))).collect();
         Some(texts).filter(|texts| !texts.is_empty())

@@ -50,7 +50,7 @@ impl TryFrom<PluginEntry> for ObservedPlugin {
         let (name, plugin) = match (entry.plugin, entry.sample_interval_us.and(entry.libpath)) {
             (Some(plugin), _) => (entry.name, Some(plugin)),
             (None, Some(path)) => {
-                let library = path.rsplit('/').next().and_then(|file| file.strip_prefix("lib")?.strip_suffix(".so"));
+                let library = path.rsplit('/').next().and_then(|file| file.strip_circumfix("lib", ".so"));
                 (library.map_or(entry.name, Name::from), library.map(str::to_owned))
             }
             (None, None) => return Err("missing field `plugin`"),

@@ -504,7 +504,7 @@ fn producer_regex(text: &str) -> Result<Arc<PosixRegex>, Reply> {
 
 /// Returns the names in an expression that is only an anchored list of literal names.
 fn listed_names(text: &str) -> Option<impl Iterator<Item = &str>> {
-    let anchored = text.strip_prefix('^')?.strip_suffix('$')?;
+    let anchored = text.strip_circumfix('^', '$')?;
     let list = match anchored.strip_prefix('(') {
         Some(list) => list.strip_suffix(')')?,
         None if anchored.contains('|') => return None,

@@ -16,8 +16,8 @@ pub(crate) fn anchored(expressions: &[String]) -> String {
 
 /// Returns the names that an expression from [`alternation`] matches, or no names for any other expression.
 pub(crate) fn names_in(expression: &str) -> Vec<String> {
-    let Some(inner) = expression.strip_prefix('^').and_then(|rest| rest.strip_suffix('$')) else { return Vec::new() };
-    let inner = inner.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')).unwrap_or(inner);
+    let Some(inner) = expression.strip_circumfix('^', '$') else { return Vec::new() };
+    let inner = inner.strip_circumfix('(', ')').unwrap_or(inner);
     let mut names = vec![String::new()];
     let mut characters = inner.chars();
     while let Some(character) = characters.next() {

@@ -42,7 +42,7 @@ pub(super) fn scripted() -> Vec<Sequence> {
     let mut sequences: Vec<Sequence> = Vec::new();
     let text = std::fs::read_to_string(fixture("sequences.txt")).unwrap();
     for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
-        if let Some(name) = line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        if let Some(name) = line.strip_circumfix('[', ']') {
             sequences.push(Sequence { name: name.to_owned(), lines: Vec::new() });
             continue;
         }

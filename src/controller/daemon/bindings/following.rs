@@ -95,7 +95,7 @@ impl<'a> Round<'a> {
             selection,
             keeps_owner: selection.is_empty() && !rolls_over,
             may_pack,
-            container: table.strip_suffix(&format!("/{schema}")).unwrap_or(&table),
+            container: table.trim_suffix(&format!("/{schema}")),
             schema,
             owner_elsewhere: self.lists.owners_elsewhere.get(name).copied(),
             borrowers: self.borrowers(schema, &offers),

@@ -117,7 +117,7 @@ impl<'s> Snapshot<'s> {
     /// Returns whether the same object now has another problem, as when a nearly full disk has become full, or a
     /// suspected storage policy has been disabled.
     fn has_other_problem(&self, id: &ConditionId, daemon: &Name) -> bool {
-        let object = id.object.strip_suffix(SUSPECT_SUFFIX).unwrap_or(&id.object);
+        let object = id.object.trim_suffix(SUSPECT_SUFFIX);
         let is_successor = |other: &&Condition| other.object == object && other.names.contains(daemon);
         !object.is_empty() && self.conditions.iter().any(is_successor)
     }

@@ -87,7 +87,7 @@ impl ConditionWriter {
         if ![&condition.what, &condition.advice].iter().any(|text| mentions_hostlist(text, &hostlist)) {
             self.push_names(&condition.code, &condition.names, indent);
         }
-        let own = condition.advice.strip_suffix(shared).unwrap_or(&condition.advice).trim_end();
+        let own = condition.advice.trim_suffix(shared).trim_end();
         if !own.is_empty() {
             self.push_line(own, indent);
         }
