@@ -62,7 +62,6 @@ impl<T: Clone> TtlCache<T> {
 
 #[cfg(test)]
 mod tests {
-    use std::convert::Infallible;
 
     use tokio::time::sleep;
 
@@ -76,7 +75,7 @@ mod tests {
             let slow = async {
                 times += 1;
                 sleep(TTL + Duration::from_millis(100)).await;
-                Ok::<_, Infallible>(())
+                Ok::<_, !>(())
             };
             let Ok(()) = cache.get(slow).await;
         }

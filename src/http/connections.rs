@@ -3,7 +3,6 @@
 //! Clients beyond the limit wait in the kernel's listen queue. A connection is closed to make room only if its client
 //! stalls: it sends no request, or does not read the response.
 
-use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -119,7 +118,7 @@ async fn respond(stream: TcpStream, router: Router, stalled_since: StalledSince)
             *stalled_since.lock() = None;
             let response = response.await?;
             *stalled_since.lock() = Some(Instant::now());
-            Ok::<_, Infallible>(response)
+            Ok::<_, !>(response)
         }
     });
     // One request per connection: an idle connection would occupy a slot that another client needs.

@@ -1,7 +1,6 @@
 //! The HTTP routes and their handlers. The handlers get their data from the control loop and from the other instances.
 
 use std::borrow::Cow;
-use std::convert::Infallible;
 use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
@@ -282,7 +281,7 @@ async fn events(State(sources): Shared, Query(query): Query<EventsQuery>) -> Res
     if !overview.others.is_empty() {
         let refresh = async {
             sources.recorder.refresh_peer_events().await;
-            Ok::<_, Infallible>(())
+            Ok::<_, !>(())
         };
         let Ok(()) = sources.events_refresh.get(refresh).await;
     }

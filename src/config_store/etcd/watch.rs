@@ -1,7 +1,6 @@
 //! Watches a configuration in etcd, and resumes after outages.
 
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::time::Duration;
 
 use etcd_client::{EventType, WatchResponse};
@@ -136,7 +135,7 @@ impl Watch {
 
     /// Delivers the current configuration if the receiver does not have it, then every change, until an error occurs.
     /// Sets `was_following` once the watch is established.
-    async fn follow(&mut self, was_following: &mut bool) -> Result<Infallible, Stop> {
+    async fn follow(&mut self, was_following: &mut bool) -> Result<!, Stop> {
         let session = self.store.session();
         let (update, begin) = self.catch_up(&session).await?;
         let mut changes = KeyWatch::of(&session, self.keys.root(), begin).await?;

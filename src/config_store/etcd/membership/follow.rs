@@ -1,7 +1,6 @@
 //! Watches etcd for the values that maestro instances publish, and forwards the changes to a channel.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
 use std::sync::Arc;
 
 use etcd_client::{EventType, WatchResponse};
@@ -59,7 +58,7 @@ impl Follower {
     }
 
     /// Reports the changes that were missed, then every new change. Sets `was_watching` once the watch is established.
-    async fn follow(&mut self, was_watching: &mut bool) -> Result<Infallible, Stop> {
+    async fn follow(&mut self, was_watching: &mut bool) -> Result<!, Stop> {
         let revision = self.read_all().await?;
         let mut changes = KeyWatch::of(&self.session, &self.own.keys.instances_root(), revision + 1).await?;
         *was_watching = true;
