@@ -115,6 +115,7 @@ fn is_munge_unavailable(error: &MungeError) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::time::Duration;
 
     use super::*;
@@ -197,12 +198,9 @@ mod tests {
 
     #[test]
     fn reason_distinguishes_a_closed_port_a_silent_host_and_a_hung_daemon() {
-        assert!(matches!(connect_error(libc::ECONNREFUSED).reason(), DownReason::Refused(_)));
+        assert_matches!(connect_error(libc::ECONNREFUSED).reason(), DownReason::Refused(_));
         let no_route = connect_error(libc::EHOSTUNREACH).reason();
-        assert!(
-            matches!(&no_route, DownReason::Unreachable(text) if !text.to_string().contains("127.0.0.1")),
-            "{no_route}"
-        );
+        assert_matches!(&no_route, DownReason::Unreachable(text) if !text.to_string().contains("127.0.0.1"), "{no_route}");
         let hangs = DownReason::Unreachable(DownCause::HandshakeTimeout);
         assert_eq!(timeout_while(ConnectPhase::Authenticating).reason(), hangs);
         assert_ne!(timeout_while(ConnectPhase::Connecting).reason(), hangs);

@@ -90,6 +90,8 @@ impl Debouncer {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     /// Returns the event after each poll, or `.` for none. A letter stands for file contents, `-` for a missing file.
@@ -125,7 +127,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("cluster.yaml");
         let mut events = watch_file_every(Duration::from_millis(5), path.clone());
-        assert!(matches!(events.recv().await, Some(FileEvent::Unreadable(reason)) if reason.contains("cluster.yaml")));
+        assert_matches!(events.recv().await, Some(FileEvent::Unreadable(reason)) if reason.contains("cluster.yaml"));
         std::fs::write(&path, "daemons:\n").unwrap();
         assert_eq!(events.recv().await, Some(FileEvent::Changed("daemons:\n".into())));
         std::fs::write(&path, "daemons: []\n").unwrap();

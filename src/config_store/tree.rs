@@ -242,6 +242,8 @@ impl<'a> Difference<'a> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
 
     use super::*;
@@ -289,7 +291,7 @@ mod tests {
     #[test]
     fn deeply_nested_key_is_an_error() {
         let tree: Tree = [("a/".repeat(1_000_000), "x".into())].into();
-        assert!(matches!(unflatten(&tree), Err(TreeError::TooDeep(_))));
+        assert_matches!(unflatten(&tree), Err(TreeError::TooDeep(_)));
     }
 
     fn branch() -> impl Strategy<Value = BTreeMap<String, OwnedNode>> {

@@ -148,6 +148,8 @@ async fn get(stream: TcpStream, address: &str, path: &str, headers: &HeaderMap) 
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use tokio::net::TcpSocket;
 
     use super::*;
@@ -164,6 +166,6 @@ mod tests {
             waiting.push(client.unwrap());
         }
         let error = get_json::<()>(&address, "/status", None, Duration::from_secs(20)).await.unwrap_err();
-        assert!(matches!(&error, QueryError::Unreachable { reason, .. } if reason.contains("2 s")), "{error}");
+        assert_matches!(&error, QueryError::Unreachable { reason, .. } if reason.contains("2 s"), "{error}");
     }
 }

@@ -421,6 +421,8 @@ impl ClientSession {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::ldmsd::auth::AuthMethod;
     use crate::ldmsd::codec::record::Message;
@@ -446,6 +448,6 @@ mod tests {
         );
         assert_eq!(session.held_bytes(), 0);
         let error = exchange(session, Verb::PrdcrStatus, too_many).unwrap_err();
-        assert!(matches!(error, SessionError::Record(RecordError::TooMuch { msg_no: 2, .. })), "{error}");
+        assert_matches!(error, SessionError::Record(RecordError::TooMuch { msg_no: 2, .. }), "{error}");
     }
 }

@@ -130,6 +130,8 @@ fn summarize_errors(path: &Path, diagnostics: &[Diagnostic]) -> FileInvalid {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::report::catalog::configuration::ConfigHeldBack;
 
@@ -146,10 +148,7 @@ mod tests {
             [(cut_off, ConfigHeldBack::CODE), ("daemons: 7", FileInvalid::CODE), (cut_off, ConfigHeldBack::CODE)]
         {
             let reported = source.on_poll(FileEvent::Changed(text.into()));
-            assert!(
-                matches!(&reported, Some(ConfigEvent::NotApplied(reported)) if reported.code == expected),
-                "{reported:?}"
-            );
+            assert_matches!(&reported, Some(ConfigEvent::NotApplied(reported)) if reported.code == expected);
         }
     }
 

@@ -216,6 +216,8 @@ fn is_read_only(device: u64, mountinfo: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -251,10 +253,10 @@ mod tests {
     #[test]
     fn poll_reports_free_space_only_for_an_existing_directory() {
         let directory = tempfile::tempdir().unwrap();
-        assert!(matches!(
+        assert_matches!(
             poll_disk(directory.path(), &StoreDirectory::default()),
             DiskReading::Space { free: 1.., stored: None }
-        ));
+        );
         assert_eq!(poll_disk(&directory.path().join("missing"), &StoreDirectory::default()), DiskReading::Inaccessible);
     }
 

@@ -1,5 +1,6 @@
 //! Tests MUNGE authentication over loopback with a private munged. These tests fail if munge is not installed.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -82,8 +83,8 @@ async fn daemon_with_different_key_is_rejected() {
     let (listener, port) = listen().await;
     let served = tokio::spawn(serve_one(listener, method(&theirs.socket())));
     let error = Client::connect(options(port, method(&ours.socket()))).await.unwrap_err();
-    assert!(matches!(munge_error(error), MungeError::Credential(_)));
-    assert!(matches!(served.await.unwrap(), Err(AuthError::Munge(MungeError::Credential(_)))));
+    assert_matches!(munge_error(error), MungeError::Credential(_));
+    assert_matches!(served.await.unwrap(), Err(AuthError::Munge(MungeError::Credential(_))));
 }
 
 #[tokio::test]
@@ -92,7 +93,7 @@ async fn nothing_is_sent_to_daemon_without_munged() {
     let nowhere = munged.socket().with_file_name("nobody-listens-here");
     let (listener, port) = listen().await;
     let error = munge_error(Client::connect(options(port, method(&nowhere))).await.unwrap_err());
-    assert!(matches!(&error, MungeError::Service(text) if text.contains("nobody-listens-here")), "{error:?}");
+    assert_matches!(&error, MungeError::Service(text) if text.contains("nobody-listens-here"));
     let (mut stream, _) = listener.accept().await.unwrap();
     let read = stream.read(&mut [0; 16]).await.map_err(|error| error.kind());
     assert_eq!(read, Ok(0), "the client has sent data, or has reset the connection");

@@ -1,5 +1,7 @@
 //! A scripted end of a connection: a mock daemon for the client, or a mock client for a simulated daemon.
 
+use std::assert_matches;
+
 use maestro::ldmsd::codec::record::MAX_RECORD_BYTES;
 use maestro::ldmsd::codec::transport::Rail;
 use maestro::ldmsd::codec::{
@@ -24,7 +26,7 @@ impl Peer {
     /// Accepts a connection like a daemon, and stops before authentication.
     pub(crate) async fn accept(listener: &TcpListener, auth_plugin: &str, rail: Option<Rail>) -> Peer {
         let mut peer = Peer::over(listener.accept().await.unwrap().0);
-        assert!(matches!(peer.frame().await, Some(FrameBody::Connect(_))));
+        assert_matches!(peer.frame().await, Some(FrameBody::Connect(_)));
         let introduction = ConnectMessage { auth_plugin: auth_plugin.into(), rail };
         peer.send(FrameBody::Accepted(introduction.encode())).await;
         assert_eq!(peer.frame().await, Some(FrameBody::AckAccepted));

@@ -4,6 +4,7 @@
 //! MAESTRO_TEST_LDMSD=/opt/ovis/sbin/ldmsd cargo test --test daemons real:: -- --ignored --nocapture
 //! ```
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -117,7 +118,7 @@ async fn naive_authentication_succeeds() {
     expect(&mut other_user, 0, "plugn_status").await;
     expect(&mut other_user, 1, "term name=vmstat").await;
     let error = handshake_error(&daemon, AuthMethod::None).await;
-    assert!(matches!(&error, SessionError::Rejected { reason, .. } if reason.contains("Auth mismatch")), "{error}");
+    assert_matches!(&error, SessionError::Rejected { reason, .. } if reason.contains("Auth mismatch"), "{error}");
 }
 
 #[tokio::test]
@@ -133,12 +134,10 @@ async fn ovis_authentication_accepts_correct_secret() {
     expect(&mut client, 0, "load name=meminfo").await;
     let error = handshake_error(&daemon, with(&wrong)).await;
     // Either side may notice first.
-    assert!(
-        matches!(
-            error,
-            SessionError::Auth { source: AuthError::WrongSecret, .. }
-                | SessionError::ClosedDuringAuthentication { plugin: "ovis", .. }
-        ),
+    assert_matches!(
+        error,
+        SessionError::Auth { source: AuthError::WrongSecret, .. }
+            | SessionError::ClosedDuringAuthentication { plugin: "ovis", .. },
         "{error}"
     );
     assert!(!error.to_string().contains("battery"), "{error}");
@@ -159,12 +158,10 @@ async fn munge_authenticates_both_sides() {
     expect(&mut client, 0, "load name=meminfo").await;
     let error = handshake_error(&daemon, method("munge", &[("socket", &other_socket)])).await;
     // Either side may notice first.
-    assert!(
-        matches!(
-            error,
-            SessionError::Auth { source: AuthError::Munge(MungeError::Credential(_)), .. }
-                | SessionError::ClosedDuringAuthentication { plugin: "munge", .. }
-        ),
+    assert_matches!(
+        error,
+        SessionError::Auth { source: AuthError::Munge(MungeError::Credential(_)), .. }
+            | SessionError::ClosedDuringAuthentication { plugin: "munge", .. },
         "{error}"
     );
     expect(&mut client, 0, "daemon_status").await;
@@ -302,7 +299,7 @@ async fn check_storage(aggregator: &RealDaemon, client: &mut Client, is_old: boo
     assert_eq!((policies[0].name.as_str(), policies[0].running), ("mem", true));
     assert_eq!(policies[0].producers, [".*"]);
     let again = client.request(command("strgp_add name=mem plugin=store_csv container=memory schema=meminfo")).await;
-    assert!(matches!(again, Err(ClientError::Hazard(_))), "{again:?}");
+    assert_matches!(again, Err(ClientError::Hazard(_)));
     eventually("something is stored", TIMEOUT, async || {
         let stored = std::fs::read_dir(path.join("memory")).ok()?.filter_map(Result::ok);
         stored.filter_map(|entry| entry.metadata().ok()).any(|file| file.len() > 200).then_some(())

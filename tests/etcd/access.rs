@@ -1,5 +1,7 @@
 //! Tests the store against an etcd that requires TLS or authentication.
 
+use std::assert_matches;
+
 use maestro::config_store::{Login, Presence, StateKey, StateKind, TlsFiles};
 use maestro::simulation::testbed::{EtcdProxy, tls_file};
 
@@ -112,9 +114,7 @@ async fn authenticated_user_can_save_load_and_watch() {
     let snapshot = load(&store, "orion").await;
     assert_eq!((&*snapshot.tree, snapshot.revision), (&node("node-1"), saved.revision));
     let mut events = store.watch("orion", None).unwrap();
-    assert!(
-        matches!(events.recv().await, Some(WatchEvent::Changed { snapshot: received, .. }) if received == snapshot)
-    );
+    assert_matches!(events.recv().await, Some(WatchEvent::Changed { snapshot: received, .. }) if received == snapshot);
 }
 
 #[tokio::test]
@@ -126,11 +126,11 @@ async fn denied_access_is_reported() {
         (login("nobody", "opensesame"), "invalid user ID or password"),
     ] {
         let error = store_with(etcd.endpoint(), None, login).load("orion").await.unwrap_err();
-        assert!(matches!(error, StoreError::Denied { .. }), "{error:?}");
+        assert_matches!(error, StoreError::Denied { .. });
         assert!(error.to_string().contains(expected), "{error}");
     }
     let error = as_maestro(etcd.endpoint()).load("orion2").await.unwrap_err();
-    assert!(matches!(error, StoreError::Denied { .. }), "{error:?}");
+    assert_matches!(error, StoreError::Denied { .. });
     assert!(error.to_string().contains("permission denied"), "{error}");
 }
 
@@ -146,7 +146,7 @@ async fn assert_logs_in_again(etcd: &Etcd, invalidate_tokens: impl AsyncFn()) {
     let store = as_maestro(etcd.endpoint());
     save(&store, "orion", &node("node-1")).await;
     let mut events = store.watch("orion", None).unwrap();
-    assert!(matches!(events.recv().await, Some(WatchEvent::Changed { .. })));
+    assert_matches!(events.recv().await, Some(WatchEvent::Changed { .. }));
     let mut state = store.state("orion").unwrap();
     state.read(StateKind::Daemons).await.unwrap();
     let mut drained = maestro::config_store::ExemptionKeys::new(&store, "orion", StateKind::Drained, None).unwrap();
@@ -160,10 +160,7 @@ async fn assert_logs_in_again(etcd: &Etcd, invalidate_tokens: impl AsyncFn()) {
         let changed = node(host);
         save(&store, "orion", &changed).await;
         let received = events.recv().await;
-        assert!(
-            matches!(&received, Some(WatchEvent::Changed { snapshot, .. }) if *snapshot.tree == changed),
-            "{received:?}"
-        );
+        assert_matches!(&received, Some(WatchEvent::Changed { snapshot, .. }) if *snapshot.tree == changed);
     }
 }
 
@@ -199,7 +196,7 @@ async fn open_session_uses_new_password() {
     state.read(StateKind::Daemons).await.unwrap();
     etcd.administrator().await.user_change_password("maestro", "open barley").await.unwrap();
     let error = state.read(StateKind::Daemons).await.unwrap_err();
-    assert!(matches!(error, StoreError::Denied { .. }), "{error:?}");
+    assert_matches!(error, StoreError::Denied { .. });
     let login = login("maestro", "open barley");
     store.reconfigure(&EtcdOptions { endpoints: vec![etcd.endpoint()], tls: None, login, file: None }).unwrap();
     state.read(StateKind::Daemons).await.unwrap();
@@ -247,7 +244,7 @@ async fn wrong_password_is_tried_with_a_backoff() {
     let began = Instant::now();
     for _ in 0..40 {
         let error = store.load("orion").await.unwrap_err();
-        assert!(matches!(error, StoreError::Denied { .. }), "{error:?}");
+        assert_matches!(error, StoreError::Denied { .. });
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     assert!(proxy.calls(LOGIN) as u64 <= 2 + began.elapsed().as_secs(), "{}", proxy.calls(LOGIN));
@@ -277,7 +274,7 @@ async fn shared_login_outlives_a_restart_of_etcd() {
     assert_eq!(store.load("orion").await.unwrap(), None);
     etcd.stop();
     let error = store.load("orion").await.unwrap_err();
-    assert!(matches!(error, StoreError::Unreachable { .. }), "{error:?}");
+    assert_matches!(error, StoreError::Unreachable { .. });
     etcd.start_again();
     eventually("etcd is back", TIMEOUT, async || store.load("orion").await.ok()).await;
 }

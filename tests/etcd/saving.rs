@@ -1,5 +1,7 @@
 //! Checks that a saved configuration loads unchanged, regardless of other keys and of which etcd member responds.
 
+use std::assert_matches;
+
 use super::*;
 
 #[tokio::test]
@@ -151,7 +153,7 @@ async fn clusters_named_maestro_and_daemons_do_not_collide() {
     etcd.client().await.put(state_key, "{1}", None).await.unwrap();
     store.save("maestro", &other, |_| {}).await.unwrap();
     let change = timeout(TIMEOUT, changes.recv()).await.unwrap().unwrap();
-    assert!(matches!(&change, WatchEvent::Changed { snapshot, .. } if *snapshot.tree == other), "{change:?}");
+    assert_matches!(&change, WatchEvent::Changed { snapshot, .. } if *snapshot.tree == other);
     store.delete("daemons").await.unwrap();
     assert_eq!(
         (loaded("maestro").await.as_deref(), counts(&etcd, [state_key, "/daemons/"]).await),
@@ -170,10 +172,10 @@ async fn names_that_overlap_other_keys_are_rejected() {
     let store = store_of(&etcd);
     for prefix in ["", "orion/daemons"] {
         let error = store.save(prefix, &Tree::new(), |_| {}).await.unwrap_err();
-        assert!(matches!(error, StoreError::InvalidPrefix { .. }), "{prefix:?}: {error}");
+        assert_matches!(error, StoreError::InvalidPrefix { .. }, "{prefix:?}: {error}");
     }
     let error = store.save("orion", &tree(&[("last_updated", "1")]), |_| {}).await.unwrap_err();
-    assert!(matches!(error, StoreError::InvalidKey { .. }), "{error}");
+    assert_matches!(error, StoreError::InvalidKey { .. }, "{error}");
 }
 
 #[tokio::test]

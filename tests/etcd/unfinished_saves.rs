@@ -1,5 +1,7 @@
 //! Tests interrupted and concurrent saves.
 
+use std::assert_matches;
+
 use super::*;
 
 #[tokio::test]
@@ -20,7 +22,7 @@ async fn half_saved_first_configuration_is_an_error() {
     let store = store_of(&etcd);
     save_half(&mut etcd.client().await).await;
     let error = store.load("orion").await.unwrap_err();
-    assert!(matches!(error, StoreError::HalfSaved { .. }), "{error}");
+    assert_matches!(error, StoreError::HalfSaved { .. }, "{error}");
     assert!(error.to_string().contains("maestro_ctrl"), "{error}");
 }
 
@@ -34,14 +36,14 @@ async fn half_saved_configuration_is_an_error_after_compaction() {
     save(&store, "orion", &samplers("node-2")).await;
     client.put("/orion/daemons/sampler-2/addr", "node-77", None).await.unwrap();
     compact(&mut client).await;
-    assert!(matches!(store.load("orion").await, Err(StoreError::HalfSaved { .. })));
+    assert_matches!(store.load("orion").await, Err(StoreError::HalfSaved { .. }));
 
     // ... or the unfinished-save marker, if the save has only deleted keys so far.
     save(&store, "orion", &samplers("node-2")).await;
     client.put("/maestro/orion/unfinished-save", "", None).await.unwrap();
     client.delete("/orion/daemons/sampler-2/addr", None).await.unwrap();
     compact(&mut client).await;
-    assert!(matches!(store.load("orion").await, Err(StoreError::HalfSaved { .. })));
+    assert_matches!(store.load("orion").await, Err(StoreError::HalfSaved { .. }));
 
     save(&store, "orion", &samplers("node-2")).await;
     assert_eq!(*load(&store, "orion").await.tree, samplers("node-2"));
@@ -74,7 +76,7 @@ async fn held_lock_blocks_other_saves() {
     let store = store_of(&etcd);
     lock(&mut etcd.client().await, 300).await;
     let error = store.save("orion", &samplers("node-2"), |_| {}).await.unwrap_err();
-    assert!(matches!(error, StoreError::AnotherSave { .. }), "{error}");
+    assert_matches!(error, StoreError::AnotherSave { .. }, "{error}");
     assert!(error.to_string().contains("process 4711 on node-9"), "{error}");
     assert_eq!(store.load("orion").await.unwrap(), None);
     // Other clusters are not affected.
@@ -110,7 +112,7 @@ async fn cancelled_save_is_invisible_and_blocks_no_other_save() {
     };
     let error =
         store.save_with_options("orion", &new, SaveOptions::default(), on_write(sender), stop).await.unwrap_err();
-    assert!(matches!(error, StoreError::Interrupted { .. }), "{error}");
+    assert_matches!(error, StoreError::Interrupted { .. }, "{error}");
     let mut client = etcd.client().await;
     let written = client.get("/orion/daemons/", Some(etcd_client::GetOptions::new().with_prefix())).await.unwrap();
     assert!(written.kvs().iter().any(|entry| entry.value() == b"new"), "nothing was written yet");
@@ -156,8 +158,8 @@ async fn save_that_loses_its_lock_stops() {
         receiver.recv().await.unwrap();
         client.delete("/maestro/orion/save-lock", None).await.unwrap();
     });
-    assert!(matches!(saved, Err(StoreError::LockLost { .. })), "{saved:?}");
-    assert!(matches!(store.load("orion").await, Err(StoreError::HalfSaved { .. })));
+    assert_matches!(saved, Err(StoreError::LockLost { .. }));
+    assert_matches!(store.load("orion").await, Err(StoreError::HalfSaved { .. }));
 }
 
 #[tokio::test]
@@ -174,7 +176,7 @@ async fn save_that_is_overtaken_stops() {
         receiver.recv().await.unwrap();
         client.put(key, "1.0", None).await.unwrap();
     });
-    assert!(matches!(saved, Err(StoreError::Overtaken { .. })), "{saved:?}");
+    assert_matches!(saved, Err(StoreError::Overtaken { .. }));
     assert_eq!(client.get(key, None).await.unwrap().kvs()[0].value_str().unwrap(), "1.0");
     // The lock is free again at once.
     save(&store, "orion", &many).await;

@@ -1,5 +1,7 @@
 //! Tests watching a configuration for changes.
 
+use std::assert_matches;
+
 use super::*;
 
 #[tokio::test]
@@ -10,9 +12,7 @@ async fn watch_delivers_every_complete_configuration() {
     for host in ["node-2", "node-3"] {
         let saved = save(&store, "orion", &samplers(host)).await;
         let snapshot = Snapshot { tree: Arc::new(samplers(host)), revision: saved.revision };
-        assert!(
-            matches!(next(&mut events).await, WatchEvent::Changed { snapshot: received, .. } if received == snapshot)
-        );
+        assert_matches!(next(&mut events).await, WatchEvent::Changed { snapshot: received, .. } if received == snapshot);
     }
     // Neither a partial save nor a save of another cluster counts as a change.
     save_half(&mut etcd.client().await).await;
@@ -61,7 +61,7 @@ async fn watch_that_catches_up_delivers_no_partial_save() {
     assert_eq!(*next_change(&mut events).await.tree, samplers("node-2"));
     save_half(&mut client).await;
     network.cut().await;
-    assert!(matches!(next(&mut events).await, WatchEvent::Unavailable(_)));
+    assert_matches!(next(&mut events).await, WatchEvent::Unavailable(_));
     save(&store, "orion", &samplers("node-3")).await;
     save_half(&mut client).await;
     network.restore().await;
@@ -116,7 +116,7 @@ async fn watch_survives_a_restart_of_etcd() {
     let saved = save(&store, "orion", &samplers("node-3")).await;
     assert_eq!(next(&mut events).await, WatchEvent::Available);
     let snapshot = Snapshot { tree: Arc::new(samplers("node-3")), revision: saved.revision };
-    assert!(matches!(next(&mut events).await, WatchEvent::Changed { snapshot: received, .. } if received == snapshot));
+    assert_matches!(next(&mut events).await, WatchEvent::Changed { snapshot: received, .. } if received == snapshot);
 }
 
 #[tokio::test]
@@ -132,7 +132,7 @@ async fn short_outage_is_not_reported() {
     network.restore().await;
     save(&store, "orion", &samplers("node-3")).await;
     let received = next(&mut events).await;
-    assert!(matches!(received, WatchEvent::Changed { .. }), "{received:?}");
+    assert_matches!(received, WatchEvent::Changed { .. });
 }
 
 #[tokio::test]
@@ -144,7 +144,7 @@ async fn watch_delivers_changes_made_during_outage() {
     assert_eq!(*next_change(&mut events).await.tree, samplers("node-2"));
 
     network.cut().await;
-    assert!(matches!(next(&mut events).await, WatchEvent::Unavailable(_)));
+    assert_matches!(next(&mut events).await, WatchEvent::Unavailable(_));
     for host in ["node-3", "node-4"] {
         save(&store_of(&etcd), "orion", &samplers(host)).await;
     }
@@ -164,7 +164,7 @@ async fn watch_detects_stalled_connection() {
     let mut events = store(&[network.endpoint()]).watch("orion", None).unwrap();
     assert_eq!(*next_change(&mut events).await.tree, samplers("node-2"));
     network.freeze();
-    assert!(matches!(next(&mut events).await, WatchEvent::Unavailable(_)));
+    assert_matches!(next(&mut events).await, WatchEvent::Unavailable(_));
 }
 
 #[tokio::test]

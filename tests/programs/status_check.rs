@@ -1,5 +1,7 @@
 //! `status` follows the conventions for Nagios checks.
 
+use std::assert_matches;
+
 use maestro::simulation::testbed::FreePort;
 
 use crate::site::{Site, WITH_FILE, numbers_in};
@@ -36,7 +38,7 @@ async fn hung_maestro_is_critical_before_check_nrpe_gives_up() {
     maestro.process.signal("STOP");
     let finished = site.ctrl(&format!("status --address {}", maestro.address));
     let stated_timeout_s = numbers_in(&finished.stdout);
-    assert!(matches!(stated_timeout_s[..], [1..10]), "{finished:?}");
+    assert_matches!(stated_timeout_s[..], [1..10], "{finished:?}");
     assert!(finished.code == Some(2) && finished.stdout.starts_with("CRITICAL: "), "{finished:?}");
 }
 

@@ -1,5 +1,6 @@
 //! Tests a session against a scripted daemon, on virtual time.
 
+use std::assert_matches;
 use std::collections::VecDeque;
 
 use super::*;
@@ -67,8 +68,8 @@ impl Fixture {
 
     fn up() -> Fixture {
         let mut fixture = Fixture::connected(AGGREGATES);
-        assert!(matches!(fixture.until_report(), Report::FirstResponse));
-        assert!(matches!(fixture.until_report(), Report::Up { session: SESSION, pid: Some(1), .. }));
+        assert_matches!(fixture.until_report(), Report::FirstResponse);
+        assert_matches!(fixture.until_report(), Report::Up { session: SESSION, pid: Some(1), .. });
         fixture
     }
 
@@ -207,7 +208,7 @@ fn slow_but_steady_daemon_does_not_time_out() {
         fixture.send_batch();
         fixture.now += 5 * SECOND / 2;
         let report = fixture.session.on_timeout(fixture.now);
-        assert!(matches!(report, None | Some(Report::Silence(Silence::Late))), "{report:?}");
+        assert_matches!(report, None | Some(Report::Silence(Silence::Late)));
         if let Some(report) = fixture.respond_once() {
             break report;
         }
@@ -233,12 +234,9 @@ fn reports_until_down(mut fixture: Fixture) -> Vec<(u64, Report)> {
 fn hung_aggregator_is_reported_as_late_then_overdue_then_down() {
     let reports = reports_until_down(Fixture::up());
     let reason = |seconds| DownReason::Silent(format!("no answer to daemon_status within {seconds}s").into());
-    assert!(matches!(&reports[0], (2, Report::Silence(Silence::Late))), "{reports:?}");
-    assert!(
-        matches!(&reports[1], (4, Report::Silence(Silence::Overdue(actual))) if *actual == reason(3)),
-        "{reports:?}"
-    );
-    assert!(matches!(&reports[2], (16, Report::Down { reason: actual, .. }) if *actual == reason(15)), "{reports:?}");
+    assert_matches!(&reports[0], (2, Report::Silence(Silence::Late)), "{reports:?}");
+    assert_matches!(&reports[1], (4, Report::Silence(Silence::Overdue(actual))) if *actual == reason(3), "{reports:?}");
+    assert_matches!(&reports[2], (16, Report::Down { reason: actual, .. }) if *actual == reason(15), "{reports:?}");
 }
 
 #[test]
@@ -256,7 +254,7 @@ fn hung_sampler_is_down_after_one_timeout() {
     let mut fixture = Fixture::connected(Sections { aggregates: false, ..AGGREGATES });
     fixture.until_report();
     let reports = reports_until_down(fixture);
-    assert!(matches!(&reports[..], [(4, Report::Down { reason: DownReason::Silent(_), .. })]), "{reports:?}");
+    assert_matches!(&reports[..], [(4, Report::Down { reason: DownReason::Silent(_), .. })]);
 }
 
 #[test]
@@ -284,7 +282,7 @@ fn suspended_process_does_not_blame_the_daemon() {
     fixture.now += 60 * SECOND;
     assert!(fixture.session.on_timeout(fixture.now).is_none());
     fixture.now = fixture.session.next_deadline().unwrap();
-    assert!(matches!(fixture.session.on_timeout(fixture.now), Some(Report::Silence(Silence::Late))));
+    assert_matches!(fixture.session.on_timeout(fixture.now), Some(Report::Silence(Silence::Late)));
 }
 
 /// Returns whether the outstanding response may take 14 s without being overdue.
@@ -308,14 +306,14 @@ fn full_status_may_take_longer_than_a_probe() {
         fixture.respond_once();
     }
     assert!(is_awaited_for_14_s(&mut fixture));
-    assert!(matches!(fixture.respond_once(), Some(Report::Observed { .. })));
+    assert_matches!(fixture.respond_once(), Some(Report::Observed { .. }));
 }
 
 #[test]
 fn daemon_of_another_user_is_up_but_one_that_hides_only_its_matches_is_unreadable() {
     for (denied, is_up) in [(&[Verb::CfgCntr, Verb::UpdtrMatchList][..], true), (&[Verb::UpdtrMatchList], false)] {
         let mut fixture = Fixture { denied, ..Fixture::connected(AGGREGATES) };
-        assert!(matches!(fixture.until_report(), Report::FirstResponse));
+        assert_matches!(fixture.until_report(), Report::FirstResponse);
         assert_eq!(matches!(fixture.until_report(), Report::Up { .. }), is_up, "{denied:?}");
     }
 }
@@ -426,7 +424,7 @@ fn hazardous_change_is_refused_and_the_rest_is_sent() {
     let harmful = Change::visible(Subject::Updater("u".into()), vec![push.into()]);
     fixture.order(ApplyRequest { changes: [harmful, start("n1").changes[0].clone()].into(), ..start("n1") });
     let (outcomes, _) = done(fixture.until_report());
-    assert!(matches!(outcomes[..], [Outcome::Withheld { step: 0, .. }, Outcome::Applied]), "{outcomes:?}");
+    assert_matches!(outcomes[..], [Outcome::Withheld { step: 0, .. }, Outcome::Applied]);
     assert_eq!(fixture.changes.len(), 1);
 }
 
@@ -443,7 +441,7 @@ fn slow_sampler_is_rarely_queried_during_its_cooldown() {
             break report;
         }
     };
-    assert!(matches!(report, Report::Up { .. }), "{report:?}");
+    assert_matches!(report, Report::Up { .. });
     let mut queries = 0;
     let end = fixture.now + 8 * SECOND;
     while fixture.now < end && queries < 1_000 {
@@ -522,7 +520,7 @@ fn busy_daemon_refuses_nothing_and_is_queried_in_full_afterwards() {
     fixture.is_busy = false;
     let freed_at = fixture.now;
     let report = fixture.until_report();
-    assert!(matches!(&report, Report::Observed { observed, .. } if observed.updaters.is_some()), "{report:?}");
+    assert_matches!(&report, Report::Observed { observed, .. } if observed.updaters.is_some());
     assert!(fixture.now <= freed_at + 2 * SECOND);
 }
 
@@ -536,7 +534,7 @@ fn listing_beyond_the_limit_is_reported_without_sets() {
         fixture.respond_once();
     }
     let report = fixture.session.on_response(Response::too_large(0), fixture.now);
-    assert!(matches!(report, Some(Report::Sets { collected, .. }) if collected.is_too_large));
+    assert_matches!(report, Some(Report::Sets { collected, .. }) if collected.is_too_large);
 }
 
 #[test]
@@ -547,7 +545,7 @@ fn set_memory_is_queried_once_a_minute_unless_a_set_is_not_ready() {
             let request = Message::ListSets { session: SESSION, stores: false, fetches: false, senders: Vec::new() };
             fixture.receive([request], &LeaseCheck::unlimited());
             let report = fixture.until_report();
-            assert!(matches!(&report, Report::Sets { collected, .. } if collected.memory.is_some()), "{report:?}");
+            assert_matches!(&report, Report::Sets { collected, .. } if collected.memory.is_some());
             fixture.now += 5 * SECOND;
         }
         assert_eq!(fixture.memory_queries, queries, "{state}");

@@ -216,6 +216,8 @@ fn usage_error(program: &clap::Command, kind: ErrorKind, message: String) -> Ref
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::super::maestro_ctrl_definition;
     use super::*;
 
@@ -305,9 +307,9 @@ mod tests {
             "check",
             "generate c.yaml",
         ] {
-            assert!(matches!(parsed(line), Err(Refusal::Usage(error)) if error.exit_code() == 2), "{line}");
+            assert_matches!(parsed(line), Err(Refusal::Usage(error)) if error.exit_code() == 2, "{line}");
         }
-        assert!(matches!(parsed("--dry-run drain a"), Err(Refusal::NoPreview { .. })));
+        assert_matches!(parsed("--dry-run drain a"), Err(Refusal::NoPreview { .. }));
     }
 
     #[test]

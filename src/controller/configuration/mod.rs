@@ -87,6 +87,8 @@ pub(super) fn removal_event(daemons: &BTreeSet<Name>, labels: &BTreeSet<Name>) -
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::controller::fakes::{at, name, two_level_cluster, two_levels};
     use crate::desired::IndexedCluster;
@@ -96,7 +98,7 @@ mod tests {
         let mut state = two_levels();
         let mut configuration = Configuration::default();
         let first = configuration.replace(&state, two_level_cluster("a-[1-2]", "1s"), at(1).mono);
-        assert!(matches!(first, ConfigChange::Full { .. }));
+        assert_matches!(first, ConfigChange::Full { .. });
         state.site = IndexedCluster::of(Arc::clone(configuration.cluster()));
 
         match configuration.replace(&state, two_level_cluster("a-[1-2]", "2s"), at(2).mono) {
@@ -105,6 +107,6 @@ mod tests {
         }
         state.site = IndexedCluster::of(Arc::clone(configuration.cluster()));
         let grown = configuration.replace(&state, two_level_cluster("a-[1-3]", "2s"), at(3).mono);
-        assert!(matches!(grown, ConfigChange::Full { .. }));
+        assert_matches!(grown, ConfigChange::Full { .. });
     }
 }

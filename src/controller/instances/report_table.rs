@@ -197,6 +197,8 @@ impl ReportTable {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::controller::fakes::{at, name};
 
@@ -215,7 +217,7 @@ mod tests {
     fn reports_are_published_again_after_a_lost_lease() {
         let mut table = published_table();
         table.republish();
-        assert!(matches!(table.poll(at(60).mono)[..], [Bulletin::Cohort { cohort: Some(_), .. }]));
+        assert_matches!(table.poll(at(60).mono)[..], [Bulletin::Cohort { cohort: Some(_), .. }]);
     }
 
     #[test]
@@ -224,13 +226,13 @@ mod tests {
         table.forget(&name("s-1"));
         table.discard_changes();
         table.republish();
-        assert!(matches!(table.poll(at(60).mono)[..], [Bulletin::Cohort { cohort: None, .. }]));
+        assert_matches!(table.poll(at(60).mono)[..], [Bulletin::Cohort { cohort: None, .. }]);
     }
 
     #[test]
     fn report_of_a_removed_daemon_is_withdrawn() {
         let mut table = published_table();
         table.forget(&name("s-1"));
-        assert!(matches!(table.poll(at(60).mono)[..], [Bulletin::Cohort { cohort: None, .. }]));
+        assert_matches!(table.poll(at(60).mono)[..], [Bulletin::Cohort { cohort: None, .. }]);
     }
 }

@@ -170,6 +170,8 @@ fn command(option: &str, value: &str) -> Result<Command, OptionError> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn line(option: &str, value: &str) -> Result<String, OptionError> {
@@ -248,7 +250,7 @@ mod tests {
         assert_eq!(line("worker_thread", "4"), unknown("worker_thread", Some("worker_threads")));
         assert_eq!(line("rack", "A 3"), unknown("rack", None));
         assert_eq!(line("rack", "row=3"), unknown("rack", None));
-        assert!(matches!(line("log_file", "/tmp/a b"), Err(OptionError::NotAWord { .. })));
+        assert_matches!(line("log_file", "/tmp/a b"), Err(OptionError::NotAWord { .. }));
         for (option, value) in [("set_memory", "lots"), ("log_rotation", "1s"), ("worker_threads", "0")] {
             let expected = expected(option, value).unwrap();
             let error = OptionError::NotA { option: option.to_owned(), value: value.to_owned(), expected };

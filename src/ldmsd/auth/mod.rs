@@ -249,6 +249,7 @@ impl Handshake {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::collections::VecDeque;
 
     use super::*;
@@ -305,9 +306,9 @@ mod tests {
     fn naive_takes_its_ids_from_the_options() {
         let options = |uid: &str| BTreeMap::from([("uid".to_owned(), uid.to_owned())]);
         let method = AuthMethod::from_options("naive", &options("0")).unwrap();
-        assert!(matches!(method, AuthMethod::Naive(Credentials { uid: 0, gid: Credentials::NOBODY })));
+        assert_matches!(method, AuthMethod::Naive(Credentials { uid: 0, gid: Credentials::NOBODY }));
         let error = AuthMethod::from_options("naive", &options("root")).unwrap_err();
-        assert!(matches!(&error, AuthConfigError::Id { option: "uid", value, .. } if value == "root"), "{error:?}");
+        assert_matches!(&error, AuthConfigError::Id { option: "uid", value, .. } if value == "root");
     }
 
     #[test]

@@ -136,6 +136,8 @@ fn list(paths: &[PathBuf]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use std::fs;
     use std::os::unix::fs::PermissionsExt;
@@ -178,9 +180,9 @@ mod tests {
         let open = read_with_mode(0o640);
         let closed = read_with_mode(0o600);
         fs::remove_file(&path).unwrap();
-        assert!(matches!(open, Err(SecretFileError::Mode { mode: 0o640, .. })), "{open:?}");
+        assert_matches!(open, Err(SecretFileError::Mode { mode: 0o640, .. }));
         assert_eq!(closed.unwrap(), Secret::parse(b"secretword=correct-horse").unwrap());
-        assert!(matches!(Secret::read(&path), Err(SecretFileError::Read { .. })));
-        assert!(matches!(Secret::read("secret.conf".as_ref()), Err(SecretFileError::Relative { .. })));
+        assert_matches!(Secret::read(&path), Err(SecretFileError::Read { .. }));
+        assert_matches!(Secret::read("secret.conf".as_ref()), Err(SecretFileError::Relative { .. }));
     }
 }

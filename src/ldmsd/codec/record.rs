@@ -197,6 +197,8 @@ impl Header {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use proptest::prelude::*;
 
@@ -225,7 +227,7 @@ mod tests {
     fn unfinished_messages_take_bounded_memory() {
         let mut assembler = RecordAssembler::new(MAX_RECORD_BYTES, 10_000);
         let refused = (0..).find_map(|msg_no| assembler.push(&message(msg_no, &[0; 2]).records(25)[0]).err()).unwrap();
-        assert!(matches!(refused, RecordError::TooMuch { limit_bytes: 10_000, .. }));
+        assert_matches!(refused, RecordError::TooMuch { limit_bytes: 10_000, .. });
         assert!(assembler.unfinished.len() <= 400);
     }
 

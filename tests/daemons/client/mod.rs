@@ -2,6 +2,7 @@
 
 mod misbehaving_peers;
 
+use std::assert_matches;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -141,14 +142,11 @@ async fn unresponsive_daemon_times_out_request_and_connection() {
     let began = Instant::now();
     let within = Duration::from_millis(200);
     let error = client.request_all(vec![greeting("x")], within).await.unwrap_err();
-    assert!(
-        matches!(&error, ClientError::Timeout { what, within: limit } if what == "greeting" && *limit == within),
-        "{error}"
-    );
+    assert_matches!(&error, ClientError::Timeout { what, within: limit } if what == "greeting" && *limit == within, "{error}");
     assert!(began.elapsed() >= within);
 
     let error = client.request(greeting("y")).await.unwrap_err();
-    assert!(matches!(error, ClientError::Closed(CloseReason::Unanswered(_))), "{error}");
+    assert_matches!(error, ClientError::Closed(CloseReason::Unanswered(_)), "{error}");
     // The daemon sees the connection closed, and nothing of the second request.
     daemon.request().await;
     assert_eq!(daemon.frame().await, None);
@@ -160,7 +158,7 @@ async fn disconnect_is_detected_while_idle() {
     let pending = client.next();
     drop(daemon);
     let end = timeout(TIMEOUT, pending).await.expect("noticed without a request");
-    assert!(matches!(end, Err(ClientError::Closed(CloseReason::Session(SessionError::Closed)))), "{end:?}");
+    assert_matches!(end, Err(ClientError::Closed(CloseReason::Session(SessionError::Closed))));
 }
 
 #[tokio::test]
@@ -171,7 +169,7 @@ async fn reset_fails_in_flight_requests_before_their_timeout() {
         daemon.stream.set_zero_linger().unwrap();
     };
     let (response, ()) = tokio::join!(client.request(greeting("x")), serve);
-    assert!(matches!(response, Err(ClientError::Closed(CloseReason::Session(SessionError::Closed)))), "{response:?}");
+    assert_matches!(response, Err(ClientError::Closed(CloseReason::Session(SessionError::Closed))));
 }
 
 #[tokio::test]
@@ -181,7 +179,7 @@ async fn unanswered_connection_is_closed_without_a_reset() {
         result = Client::connect(options) => panic!("{result:?}"),
         daemon = async {
             let mut daemon = Peer::over(listener.accept().await.unwrap().0);
-            assert!(matches!(daemon.frame().await, Some(FrameBody::Connect(_))));
+            assert_matches!(daemon.frame().await, Some(FrameBody::Connect(_)));
             daemon
         } => daemon,
     };
@@ -201,7 +199,7 @@ async fn responses_received_before_disconnect_are_delivered() {
 async fn batch_with_unsupported_command_is_not_sent() {
     let (mut client, mut daemon) = connected_to(None).await;
     let error = client.request_all(vec![greeting("x"), Command::new(Verb::MsgEnable)], TIMEOUT).await.unwrap_err();
-    assert!(matches!(error, ClientError::Encode(EncodeError::Verb(Verb::MsgEnable))), "{error}");
+    assert_matches!(error, ClientError::Encode(EncodeError::Verb(Verb::MsgEnable)), "{error}");
     drop(client);
     assert_eq!(daemon.frame().await, None);
 }
@@ -216,9 +214,9 @@ async fn hazardous_commands_are_not_sent() {
     let batch = vec![greeting("x"), command("start name=m interval=0"), greeting("y")];
     let (index, error) = client.first_unsendable(&batch).unwrap();
     assert_eq!(index, 1);
-    assert!(matches!(&error, ClientError::Hazard(Hazard::NoInterval { interval }) if interval == "0"), "{error}");
+    assert_matches!(&error, ClientError::Hazard(Hazard::NoInterval { interval }) if interval == "0", "{error}");
     let error = client.request_all(batch, TIMEOUT).await.unwrap_err();
-    assert!(matches!(error, ClientError::Hazard(Hazard::NoInterval { .. })), "{error}");
+    assert_matches!(error, ClientError::Hazard(Hazard::NoInterval { .. }), "{error}");
     // The connection is still usable.
     let (response, ()) = tokio::join!(client.request(greeting("z")), echo(&mut daemon, 1));
     assert_eq!(response.unwrap().text(), "z");
@@ -257,7 +255,7 @@ async fn multi_message_directory_is_one_response() {
         let sets = client.directory(TIMEOUT).await.unwrap();
         let names: Vec<&str> = sets.iter().map(|set| set.name.as_str()).collect();
         assert_eq!(names, ["a", "b"]);
-        assert!(matches!(client.directory(TIMEOUT).await, Err(ClientError::Directory(12))));
+        assert_matches!(client.directory(TIMEOUT).await, Err(ClientError::Directory(12)));
     };
     tokio::join!(send_requests, serve);
 }
@@ -277,6 +275,6 @@ async fn refused_connection_is_reported_with_address() {
     let address = listener.local_addr().unwrap();
     drop(listener);
     let error = Client::connect(options).await.unwrap_err();
-    assert!(matches!(error, ClientError::Connect { address: tried, .. } if tried == address), "{error}");
+    assert_matches!(error, ClientError::Connect { address: tried, .. } if tried == address, "{error}");
     assert!(error.to_string().contains(&address.to_string()), "{error}");
 }

@@ -1,5 +1,6 @@
 //! Sends control commands to a running simulator and checks their effects through the client.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use maestro::ldmsd::auth::{Auth, AuthMethod};
@@ -106,7 +107,7 @@ async fn injected_faults_appear_in_responses() {
     let mut client = connect(&simulation.sampler).await;
     fault("--verb greeting silent");
     let unanswered = request(&mut client, "greeting name=a").await.unwrap_err();
-    assert!(matches!(unanswered, ClientError::Timeout { .. }), "{unanswered}");
+    assert_matches!(unanswered, ClientError::Timeout { .. }, "{unanswered}");
 }
 
 #[tokio::test]

@@ -1,5 +1,7 @@
 //! Tests member leases and leader election, including with a slow etcd and alongside a standalone maestro.
 
+use std::assert_matches;
+
 use maestro::config_store::{Cause, FencingToken, LiveKey, StateKey, StateKind, StoreError};
 
 use super::*;
@@ -46,7 +48,7 @@ async fn member_that_lost_its_lease_writes_nothing() {
     write("while it is alive", &old_token).await.unwrap();
     resign(one).await;
     let refused = write("after it", &old_token).await;
-    assert!(matches!(refused, Err(StoreError::Superseded { .. })), "{refused:?}");
+    assert_matches!(refused, Err(StoreError::Superseded { .. }));
     // After the member rejoins, its previous fencing token is still invalid.
     let again = join(&[etcd.endpoint()], 0);
     let new_token = again.live.fencing_token(join_revision(&again).await);

@@ -1,5 +1,7 @@
 //! Tests the warnings for settings that are valid but probably unintended. Such files still load.
 
+use std::assert_matches;
+
 use super::{CLUSTER, assert_cases, assert_each_reported_once, diagnostics, diagnostics_of};
 
 #[test]
@@ -168,7 +170,7 @@ fn stored_schema_that_no_updater_pulls() {
         found
     };
     assert_eq!(unpulled("-[1-4]/"), []);
-    assert!(matches!(&unpulled("-[1-2]/")[..], [one] if one.message.contains("-[3-4]`")));
+    assert_matches!(&unpulled("-[1-2]/")[..], [one] if one.message.contains("-[3-4]`"));
 }
 
 #[test]

@@ -2,6 +2,8 @@
 
 mod keys;
 
+use std::assert_matches;
+
 use maestro::config::model::{PluginConfig, ProducerKind};
 use maestro::config::parse::{Diagnostic, read_cluster_with};
 use maestro::util::Name;
@@ -111,7 +113,7 @@ fn user_example_plugins_are_kept_as_written() {
     assert_eq!(attributes["perm"], ["0o777"], "not parsed: ldmsd reads it");
     assert_eq!(attributes["instance"], ["${HOSTNAME}/meminfo"]);
     let vmstat = &cluster.plugins[&Name::from("vmstat")];
-    assert!(matches!(vmstat.config.as_slice(), [PluginConfig::Line(line)] if line.starts_with("schema=vmstat ")));
+    assert_matches!(vmstat.config.as_slice(), [PluginConfig::Line(line)] if line.starts_with("schema=vmstat "));
     let stores = &cluster.groups[&Name::from("l2-agg")].stores;
     let plugins: Vec<&str> = stores.values().map(|store| store.plugin.as_str()).collect();
     assert_eq!(names(stores.keys()), ["csv", "sos-meminfo", "sos-procstat", "sos-vmstat"]);

@@ -1,5 +1,6 @@
 //! The documentation, the systemd unit and the dashboard that the packages install.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -102,7 +103,7 @@ fn service_fails_filtered_system_calls_instead_of_killing() {
         unit.lines().skip_while(|line| *line != "[Service]").skip(1).take_while(|line| !line.starts_with('['));
     // The last assignment takes effect.
     let error = section.filter_map(|line| line.strip_prefix("SystemCallErrorNumber=")).last();
-    assert!(matches!(error, Some("EPERM" | "ENOSYS")), "{error:?}");
+    assert_matches!(error, Some("EPERM" | "ENOSYS"));
 }
 
 /// `maestro_uncollected_producers` and `maestro_daemons` include drained samplers, which are not a problem.

@@ -1,5 +1,6 @@
 //! Size limits on the files and pipes that a user names.
 
+use std::assert_matches;
 use std::fs::File;
 
 use super::CLUSTER;
@@ -53,7 +54,7 @@ async fn reload_rejects_huge_file() {
     let sandbox = Sandbox::new();
     File::create(sandbox.path("c.yaml")).unwrap().set_len((256 << 20) + 1).unwrap();
     let event = maestro::config_store::read_file(&sandbox.path("c.yaml")).await;
-    assert!(matches!(event, maestro::config_store::FileEvent::Unreadable(reason) if reason.contains("256 MiB")));
+    assert_matches!(event, maestro::config_store::FileEvent::Unreadable(reason) if reason.contains("256 MiB"));
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Tests which aggregator each producer is assigned to, and when.
 
+use std::assert_matches;
+
 use maestro::ldmsd::Verb;
 use maestro::report::catalog::daemon_settings::CommandRejected;
 use maestro::report::catalog::events::daemons::CommandAccepted;
@@ -156,7 +158,7 @@ fn failover_does_not_wait_for_a_sampler_that_is_down() {
     let failovers: Vec<_> = failovers.iter().map(|each| (each.aggregator.as_str(), each.producers)).collect();
     assert_eq!(failovers, [(failing.as_str(), sets)]);
     let lost = world.status().groups.remove(0).aggregators.into_iter().find(|each| each.name == failing).unwrap().state;
-    assert!(matches!(lost, DaemonState::Down { .. }), "{lost:?}");
+    assert_matches!(lost, DaemonState::Down { .. });
     world.assert_converges();
 }
 

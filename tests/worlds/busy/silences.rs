@@ -1,5 +1,7 @@
 //! A busy aggregator is not taken for down, and a hang beside it still loses nothing.
 
+use std::assert_matches;
+
 use maestro::report::catalog::events::failover::AggregatorFailed;
 use maestro::simulation::daemon::{LdmsVersion, SetCosts};
 
@@ -233,6 +235,6 @@ fn network_outage_does_not_delay_the_next_failover() {
     world.run_for(30 * SECOND_US);
 
     let lost = world.lost_on(&names("top", 2), begin_us - 5 * SECOND_US);
-    assert!(matches!(lost.values().max(), Some(1..=6)), "{lost:?}");
+    assert_matches!(lost.values().max(), Some(1..=6), "{lost:?}");
     world.assert_converges();
 }

@@ -1,5 +1,7 @@
 //! Settings have the effect that their author intends: variables, services, and ldmsd's own sampler policies.
 
+use std::assert_matches;
+
 use maestro::dry_run::impact::{Consequence, predict_changes};
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::report::status::Verdict;
@@ -84,7 +86,7 @@ fn service_that_is_switched_off_is_disabled() {
     use_variants(&[Variant::Peers]);
     let [on, off] = ["stream_enable: true", "stream_enable: false"].map(nodes_with);
     let changes = predict_changes(read(&on), read(&off), None);
-    assert!(matches!(&changes[..], [change] if change.consequences == [Consequence::ServiceDisabled]), "{changes:?}");
+    assert_matches!(&changes[..], [change] if change.consequences == [Consequence::ServiceDisabled]);
 
     for version in [LdmsVersion::V44, LdmsVersion::V45] {
         let mut world = running(version, &on);
@@ -103,10 +105,7 @@ fn stream_service_of_ldms_4_4_needs_a_restart_to_be_enabled_again() {
     world.configure(read(&nodes_with("stream_enable: true")));
     world.run_for(10 * SECOND_US);
     let refusals = world.status().refusals;
-    assert!(
-        matches!(&refusals[..], [refusal] if refusal.answer.text().ends_with("Restart this ldmsd")),
-        "{refusals:?}"
-    );
+    assert_matches!(&refusals[..], [refusal] if refusal.answer.text().ends_with("Restart this ldmsd"));
     world.skip_convergence_check();
 }
 

@@ -1,5 +1,7 @@
 //! The status of a blocked path names the party at fault, and counts from the start of the fault.
 
+use std::assert_matches;
+
 use maestro::report::catalog::collection::DataPathBlocked;
 use maestro::report::status::Uncollected;
 use maestro::simulation::daemon::Conditions;
@@ -74,7 +76,7 @@ fn aggregator_that_an_advertiser_cannot_reach_after_its_outage_is_named() {
         world.revert(UNPLUGGED, &node);
         world.run_for(200 * SECOND_US);
         let named = warnings(&mut world);
-        assert!(matches!(&named[..], [only] if only.starts_with("agg-1 ")), "{has_route}: {named:?}");
+        assert_matches!(&named[..], [only] if only.starts_with("agg-1 "), "{has_route}: {named:?}");
         world.skip_convergence_check();
     }
 }

@@ -1,5 +1,6 @@
 //! A boot of the whole machine blames and overloads no aggregator, and the time in which a node was off is no loss.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use maestro::controller::Event;
@@ -93,7 +94,7 @@ fn aggregator_that_stays_cut_off_after_the_boot_loses_its_rack_and_is_named() {
     world.revert(OFF, &nodes);
     world.run_for(300 * SECOND_US);
     assert_eq!(world.samples_missing(world.now_us() - 120 * SECOND_US), [""; 0]);
-    assert!(matches!(&warnings(&mut world)[..], [only] if only.starts_with("agg-1 ")));
+    assert_matches!(&warnings(&mut world)[..], [only] if only.starts_with("agg-1 "));
 }
 
 #[test]
@@ -122,7 +123,7 @@ fn aggregator_that_loses_only_its_rack_a_second_time_is_named() {
     world.run_for(60 * SECOND_US);
     world.inject(CUT, &cut);
     world.run_for(150 * SECOND_US);
-    assert!(matches!(&warnings(&mut world)[..], [only] if only.starts_with("agg-1 ")));
+    assert_matches!(&warnings(&mut world)[..], [only] if only.starts_with("agg-1 "));
 }
 
 #[test]
@@ -455,5 +456,5 @@ fn aggregator_that_is_cut_off_during_an_overload_loses_its_rack_afterwards() {
     overload(&mut world, 30);
     world.run_for(90 * SECOND_US);
     assert_eq!(world.samples_missing(world.now_us() - 50 * SECOND_US), [""; 0]);
-    assert!(matches!(&warnings(&mut world)[..], [only] if only.starts_with("agg-1 ")));
+    assert_matches!(&warnings(&mut world)[..], [only] if only.starts_with("agg-1 "));
 }

@@ -1,5 +1,7 @@
 //! A search that finds no path leaves its producer where the rows resume once the fault has passed.
 
+use std::assert_matches;
+
 use maestro::report::catalog::events::failover::BlockedProducersMoved;
 use maestro::simulation::daemon::LdmsVersion;
 
@@ -71,7 +73,7 @@ fn last_resort_stays_named_and_gives_all_work_back() {
         world.run_for(10 * SECOND_US);
         assert_eq!(warnings(&mut world), ["top-1 agg-[1-2]"]);
     }
-    assert!(matches!(world.poll_undrain(&name("top-1")), Progress::Fails(_)));
+    assert_matches!(world.poll_undrain(&name("top-1")), Progress::Fails(_));
     world.restart(&name("top-2"));
     assert_all_rows_after(&mut world, 15);
     assert_eq!(warnings(&mut world), ["top-1 agg-[1-3]"]);
@@ -121,7 +123,7 @@ fn undrain_names_a_node_that_no_member_reaches_and_succeeds() {
         world.undrain(&member);
         world.run_for(20 * SECOND_US);
         let progress = world.poll_undrain(&member);
-        assert!(matches!(&progress, Progress::Succeeds(warning) if warning.contains("node-1")), "{progress:?}");
+        assert_matches!(&progress, Progress::Succeeds(warning) if warning.contains("node-1"));
     }
 }
 

@@ -1,5 +1,7 @@
 //! Tests several aggregators that stop responding at once. They may have failed, or only be unreachable from maestro.
 
+use std::assert_matches;
+
 use maestro::ldmsd::Verb;
 use maestro::simulation::daemon::LdmsVersion;
 
@@ -166,6 +168,6 @@ fn drain_ends_while_maestro_keeps_losing_an_aggregator_upstream() {
         world.revert(fault, &flapping);
         world.run_for(3 * SECOND_US);
     }
-    assert!(matches!(world.poll_drain(&collector), Progress::Succeeds(_)));
+    assert_matches!(world.poll_drain(&collector), Progress::Succeeds(_));
     world.skip_convergence_check();
 }

@@ -1,5 +1,6 @@
 //! Tests the guarantees that hold after a single fault.
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 
 use maestro::config::model::Endpoint;
@@ -163,10 +164,7 @@ fn daemon_that_crashes_when_configured_is_skipped_until_the_next_edit() {
         world.run_for(SECOND_US);
     }
     let crash_loops = world.history.reported::<CrashLoop>();
-    assert!(
-        matches!(crash_loops[..], [CrashLoop { daemon, crashes: 4, .. }] if *daemon == crashing),
-        "{crash_loops:?}"
-    );
+    assert_matches!(crash_loops[..], [CrashLoop { daemon, crashes: 4, .. }] if *daemon == crashing);
     let reported_us = world.now_us();
     world.run_for(8 * SECOND_US);
     let sent_since = |world: &World, since_us| {

@@ -1,5 +1,7 @@
 //! When maestro tries an aggregator again that it has suspected.
 
+use std::assert_matches;
+
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::report::catalog::events::balancing::HandoverFailed;
 use maestro::report::catalog::events::failover::BlockedProducersMoved;
@@ -143,5 +145,5 @@ fn reconnection_downstream_fails_no_handover_that_was_ready() {
 fn lasting_cut_downstream_fails_such_a_handover() {
     let mut world = with_delayed_handovers();
     world.run_for(25 * SECOND_US);
-    assert!(matches!(&warnings(&mut world)[..], [only] if only.starts_with("agg-2 top-")));
+    assert_matches!(&warnings(&mut world)[..], [only] if only.starts_with("agg-2 top-"));
 }

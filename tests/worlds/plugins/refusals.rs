@@ -1,5 +1,7 @@
 //! A refusal is reported with its real cause.
 
+use std::assert_matches;
+
 use maestro::ldmsd::{Command, Verb};
 use maestro::report::catalog::daemon_settings::{CommandRejected, DaemonBusy};
 use maestro::report::status::Verdict;
@@ -69,7 +71,7 @@ fn sampler_without_set_memory_is_not_taken_for_one_without_the_device() {
     world.run_for(90 * SECOND_US);
     assert_eq!((problems(&world), world.verdict().0), (vec![], Verdict::Critical));
     let rejections = world.history.reported::<CommandRejected>();
-    assert!(matches!(rejections[..], [rejection] if rejection.reply.code() == Some(12)), "{rejections:?}");
+    assert_matches!(rejections[..], [rejection] if rejection.reply.code() == Some(12));
     world.skip_convergence_check();
 }
 

@@ -1,5 +1,6 @@
 //! Compares the reported cluster status with the actual state of the daemons.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use maestro::report::catalog::collection::CollectionObstacle;
@@ -90,7 +91,7 @@ fn samples_of_a_sampler_that_is_down_are_missing() {
         world.kill(&sampler);
         world.run_for(5 * SECOND_US);
         let missing = uncollected(&world);
-        assert!(matches!(&missing[..], [Uncollected { why: UncollectedReason::DaemonDown { .. }, .. }]), "{missing:?}");
+        assert_matches!(&missing[..], [Uncollected { why: UncollectedReason::DaemonDown { .. }, .. }]);
         assert_eq!(missing[0].producers.len(), 1);
         assert_eq!(world.status().samplers.down[0].daemons.first(), Some(&sampler));
         world.restart(&sampler);
@@ -112,7 +113,7 @@ fn sampler_without_configured_plugins_is_missing_only_when_down() {
     world.kill(&name("sampler-3"));
     world.run_for(5 * SECOND_US);
     let missing = uncollected(&world);
-    assert!(matches!(&missing[..], [Uncollected { why: UncollectedReason::DaemonDown { .. }, .. }]), "{missing:?}");
+    assert_matches!(&missing[..], [Uncollected { why: UncollectedReason::DaemonDown { .. }, .. }]);
     world.skip_convergence_check();
 }
 
@@ -128,7 +129,7 @@ fn connected_sampler_without_samples_is_reported() {
     world.hang(&name("sampler-3"));
     world.run_for(40 * SECOND_US);
     let missing = uncollected(&world);
-    assert!(matches!(&missing[..], [Uncollected { producers, .. }] if producers.len() == 1), "{missing:?}");
+    assert_matches!(&missing[..], [Uncollected { producers, .. }] if producers.len() == 1);
     let status = world.status();
     let stalest = status.groups[0].aggregators.iter().filter_map(|aggregator| aggregator.stalest.as_ref());
     assert!(stalest.map(|stalest| stalest.age_ms).max() > Some(20_000));

@@ -1,5 +1,7 @@
 //! `store_kafka` accepts one configuration per process, and `store_avro_kafka` reports what it sends.
 
+use std::assert_matches;
+
 use maestro::dry_run::impact::{Consequence, Loss, predict_changes};
 use maestro::ldmsd::Verb;
 use maestro::report::catalog::storage::{StoreChangeBlocked, StoreNeedsRestart, StoreNotSending, StoreNotWriting};
@@ -32,7 +34,7 @@ fn policy_waits_until_store_kafka_has_read_its_settings() {
     assert_eq!(sent_to_top(&world, Verb::StrgpAdd, 0), 0, "the policy would send rows without the settings");
     assert_eq!(world.verdict().0, Verdict::Critical);
     let refusals = world.status().refusals;
-    assert!(matches!(&refusals[..], [refusal] if refusal.answer.code() == Some(2)), "{refusals:?}");
+    assert_matches!(&refusals[..], [refusal] if refusal.answer.code() == Some(2));
 
     world.set_conditions(&name("top"), Conditions::default());
     world.run_for(90 * SECOND_US);

@@ -1,5 +1,7 @@
 //! Both owners receive a producer's streams and messages during a handover, so maestro keeps that period short.
 
+use std::assert_matches;
+
 use maestro::report::catalog::events::aggregator_drains::{AggregatorDrainStarted, DrainEffect};
 use maestro::report::catalog::events::balancing::HandoverComplete;
 use maestro::simulation::daemon::LdmsVersion;
@@ -26,7 +28,7 @@ fn handover_in_a_group_with_subscriptions_is_short_and_loses_no_sample() {
         world.drain(&name("agg-1"));
         assert_eq!(shape.excess_losses(&mut world, 0), [""; 0]);
         let effect = world.history.reported::<AggregatorDrainStarted>()[0].effect;
-        assert!(matches!(effect, DrainEffect::HandingOver { has_subscriptions: true, .. }), "{effect:?}");
+        assert_matches!(effect, DrainEffect::HandingOver { has_subscriptions: true, .. });
         let (completed_us, ..) = world.history.events_of::<HandoverComplete>().last().unwrap();
         // Connecting takes up to a second of that time.
         assert!(completed_us - drained_us < 3_500 * MS_US, "seed {seed}: {} µs", completed_us - drained_us);

@@ -1,5 +1,7 @@
 //! A derived container harms neither the configured one nor its files.
 
+use std::assert_matches;
+
 use maestro::ldmsd::{Attribute, Verb};
 use maestro::report::catalog::storage::StoragePolicyCrashes;
 use maestro::report::status::Verdict;
@@ -33,10 +35,7 @@ fn derived_policy_without_the_right_to_its_container_is_withheld_alone() {
     assert_eq!(supervise(&mut world, 800), 0);
     assert_eq!([1, 3, 6].map(|node| lost(&world, node, begin_us, SECOND_US)), [0; 3]);
     let reports = crash_reports(&world);
-    assert!(
-        matches!(&reports[..], [only] if only.contains("meminfo-") && only.contains("directories in /data")),
-        "{reports:?}"
-    );
+    assert_matches!(&reports[..], [only] if only.contains("meminfo-") && only.contains("directories in /data"));
     assert_eq!(world.verdict().0, Verdict::Critical);
     assert_eq!(supervise(&mut world, 1_200), 1);
 
