@@ -83,7 +83,7 @@ pub(crate) fn run_script(ldmsd: Ldmsd, page: &str, script: &str) -> String {
     };
     assert!(example("ldmsd_sim").exists(), "build the examples first: cargo build --examples");
     let output = machine.output().expect("util-linux has unshare");
-    let log = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned()).concat();
+    let log = [output.stdout, output.stderr].map(String::from_utf8_lossy_owned).concat();
     assert!(output.status.success(), "{page}: {}\n{log}", output.status);
     log
 }

@@ -146,7 +146,7 @@ impl Contents {
             let Some(relative) = keys.relative_key(&key) else { continue };
             match (String::from_utf8(relative.to_vec()), String::from_utf8(text)) {
                 (Ok(relative), Ok(text)) => texts.push((relative, text)),
-                _ => return Err(StoreError::NotText { key: String::from_utf8_lossy(&key).into_owned() }),
+                _ => return Err(StoreError::NotText { key: String::from_utf8_lossy_owned(key) }),
             };
             self.max_mod_revision = self.max_mod_revision.max(written);
         }

@@ -65,7 +65,7 @@ impl StateStore {
         for (key, text) in found.into_iter().map(etcd_client::KeyValue::into_key_value) {
             if let Some(entry) = self.keys.parse_state_key(kind, &key) {
                 // One garbled value must not hide the other entries, such as all drains.
-                state.entries.insert(entry, String::from_utf8_lossy(&text).into_owned());
+                state.entries.insert(entry, String::from_utf8_lossy_owned(text));
             }
         }
         Ok(state)

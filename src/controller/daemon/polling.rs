@@ -372,7 +372,10 @@ mod tests {
     #[test]
     fn producer_with_many_sets_is_polled_less_often() {
         let times: Vec<MonoTime> = simulate(1, 30_000, 3 * SECOND).iter().map(|(at, _)| *at).collect();
-        assert!(times.len() >= 3 && times.windows(2).all(|pair| pair[1] - pair[0] >= SECOND / 2), "{times:?}");
+        assert!(
+            times.len() >= 3 && times.array_windows().all(|&[earlier, later]| later - earlier >= SECOND / 2),
+            "{times:?}"
+        );
     }
 
     #[test]

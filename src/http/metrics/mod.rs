@@ -284,7 +284,7 @@ mod tests {
         let mut promtool = promtool.spawn().expect("install promtool (Debian: apt-get install prometheus)");
         promtool.stdin.take().unwrap().write_all(text.as_bytes()).unwrap();
         let output = promtool.wait_with_output().unwrap();
-        let complaints = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        let complaints = String::from_utf8_lossy_owned([output.stdout, output.stderr].concat());
         assert_eq!((output.status.success(), complaints), (true, String::new()), "{text}");
     }
 }

@@ -72,7 +72,7 @@ fn offsets_are_widened_and_narrowed_without_a_loss() {
         // A change of the updaters begins new routes, so the rows are counted across them.
         for (set, policies) in &world.history.rows {
             let times = &policies["meminfo"];
-            let is_exact = times.windows(2).all(|pair| pair[1] == pair[0] + shape.interval_us);
+            let is_exact = times.array_windows().all(|&[earlier, later]| later == earlier + shape.interval_us);
             assert!(is_exact, "{set}, changed {phase_us} us after a sample, with a slow {slow}: {times:?}");
         }
         world.skip_convergence_check();

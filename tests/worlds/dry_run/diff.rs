@@ -87,7 +87,7 @@ fn apply_edits_in(
             outcome.ended.insert(instance.clone());
             continue;
         }
-        let steps: Vec<u64> = times.windows(2).map(|pair| pair[1] - pair[0]).collect();
+        let steps: Vec<u64> = times.array_windows().map(|&[earlier, later]| later - earlier).collect();
         let interval_us = *steps.first().max(steps.last()).unwrap();
         let missing = steps.iter().map(|step_us| (step_us / interval_us) as usize).map(|steps| steps.saturating_sub(1));
         outcome.lost = outcome.lost.max(missing.sum());

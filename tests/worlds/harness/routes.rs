@@ -125,11 +125,11 @@ impl World {
         let sampled_us = plugin.interval.as_ref()?.us()?;
         let step_us = u64::try_from(sampled_us.max(fetched_us.unwrap_or_default())).unwrap();
         let offsets_us = offsets_us(plugin, &levels_above(&self.resolved, sampler));
-        let steps_behind = offsets_us[1..].windows(2).filter(|pair| pair[1] <= pair[0]).count() as u64;
+        let steps_behind = offsets_us[1..].array_windows().filter(|[earlier, later]| later <= earlier).count() as u64;
         let last_offset_us = *offsets_us.last()?;
         let is_polling = |updater: &Updater| matches!(updater.mode, UpdaterMode::Pull | UpdaterMode::Auto);
         let is_uniform = updaters().all(|updater| is_polling(updater) && updater.interval.us() == Some(sampled_us));
-        let is_in_step = offsets_us.windows(2).all(|pair| pair[1] >= pair[0] + AFTER_UPSTREAM_US)
+        let is_in_step = offsets_us.array_windows().all(|&[earlier, later]| later >= earlier + AFTER_UPSTREAM_US)
             && (step_us < 2 * SECOND_US || last_offset_us + BEFORE_NEXT_SAMPLE_US <= step_us)
             && levels.last()?.iter().all(|group| group.subscriptions.is_empty());
         let schema = plugin.option("schema").unwrap_or(&plugin.plugin);

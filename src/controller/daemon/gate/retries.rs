@@ -407,7 +407,8 @@ mod tests {
     fn ineffective_changes_back_off_until_the_desired_state_changes() {
         let mut retries = Retries::default();
         let minutes = [0, 1, 2, 10].map(|minute| minute * 60 * SECOND_US);
-        let sent: Vec<usize> = minutes.windows(2).map(|pair| delete_and_add(&mut retries, pair[0], pair[1])).collect();
+        let sent: Vec<usize> =
+            minutes.array_windows().map(|&[earlier, later]| delete_and_add(&mut retries, earlier, later)).collect();
         assert!(sent[0] <= 12 && sent[1] <= 2 && sent[2] <= 8, "{sent:?}");
         let ineffective: Vec<String> = retries.ineffective().map(|(subject, _)| subject.to_string()).collect();
         assert_eq!(ineffective, ["producer node-1"]);

@@ -371,7 +371,7 @@ fn failed_notification_is_retried_with_backoff_until_it_is_delivered() {
     let mut site = Site { is_notifier_failing: true, ..Site::new() };
     site.set_down("n1");
     site.run(1_800);
-    let pauses: Vec<u64> = site.attempts_s.windows(2).map(|pair| pair[1] - pair[0]).collect();
+    let pauses: Vec<u64> = site.attempts_s.array_windows().map(|&[earlier, later]| later - earlier).collect();
     assert!(pauses.is_sorted() && pauses[0] == 10 && pauses.last() == Some(&300), "{pauses:?}");
     site.is_notifier_failing = false;
     site.expect(&[(Begins, "n1", "")]);

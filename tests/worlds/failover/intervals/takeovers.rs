@@ -61,8 +61,8 @@ fn each_aggregator_is_tried_once_with_backoff_if_none_can_connect() {
     world.kill(&name("agg-6"));
     world.run_for(400 * SECOND_US);
     let times: Vec<u64> = world.history.events_of::<FailoverRetried>().map(|(at_us, ..)| at_us / SECOND_US).collect();
-    let waits: Vec<u64> = times.windows(2).map(|pair| pair[1] - pair[0]).collect();
-    assert!(waits.len() == 3 && waits.windows(2).all(|pair| pair[1] > pair[0] * 3 / 2), "{waits:?}");
+    let waits: Vec<u64> = times.array_windows().map(|&[earlier, later]| later - earlier).collect();
+    assert!(waits.len() == 3 && waits.array_windows().all(|&[earlier, later]| later > earlier * 3 / 2), "{waits:?}");
     world.excuse_loss("node-6", 400);
     world.assert_converges();
 }
