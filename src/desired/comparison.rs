@@ -11,6 +11,22 @@ use super::config::DaemonConfig;
 use crate::util::HasVariable;
 use crate::util::{Interval, excerpt, size};
 
+/// What becomes of an object.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Edit {
+    Add,
+    Change(Vec<Difference>),
+    Start,
+    Remove,
+}
+
+impl Edit {
+    /// Returns the edit of an object that exists and should run.
+    pub(super) fn of_existing(differences: Vec<Difference>, is_running: bool) -> Option<Edit> {
+        if differences.is_empty() { (!is_running).then_some(Edit::Start) } else { Some(Edit::Change(differences)) }
+    }
+}
+
 /// An option of an object whose reported value is not the desired one. A value is `None` if the option is not set.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Difference {

@@ -3,26 +3,11 @@
 //! [`changes`](super::changes) returns only the next commands, and some objects need several rounds. [`edits`] uses the
 //! same comparisons, and returns the result of all rounds.
 
-use super::comparison::Difference;
+use super::comparison::{Difference, Edit};
 use super::producer_listeners;
 use super::{DaemonConfig, DaemonPlugins, LastApplied, Subject, advertising, policies, producers, updaters};
 use crate::ldmsd::observation::ProducerState;
 use crate::ldmsd::{Numbering, Observation};
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Edit {
-    Add,
-    Change(Vec<Difference>),
-    Start,
-    Remove,
-}
-
-impl Edit {
-    /// Returns the edit of an object that exists and should run.
-    pub(super) fn of_existing(differences: Vec<Difference>, is_running: bool) -> Option<Edit> {
-        if differences.is_empty() { (!is_running).then_some(Edit::Start) } else { Some(Edit::Change(differences)) }
-    }
-}
 
 /// Returns the edits for a daemon that maestro has not configured yet. Where producers run is up to the plan, so their
 /// starts and stops are left out.

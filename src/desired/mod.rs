@@ -76,14 +76,14 @@ pub(crate) use advertiser_hosts::AdvertiserHosts;
 pub(crate) use advertiser_names::advertiser_in_use;
 pub use applied_key::AppliedKey;
 pub use change::{AppliedEntry, Change, Step, WriteAhead};
-pub(crate) use comparison::Difference;
+pub(crate) use comparison::{Difference, Edit};
 pub use config::{
     AdvertiserWanted, Advertising, Assignment, Binding, BoostConfig, DaemonConfig, ListenWanted, PluginWanted,
     PolicyWanted, ProducerDefinition, ProducerWanted, Roles, Run, Schedule, SetNaming, UpdaterWanted,
 };
 pub(crate) use derived_names::{OPENER_PREFIX, Suffix, derived_from};
 pub(crate) use doubled_data::{duplicate_plugins, duplicate_policies};
-pub(crate) use edits::{Edit, edits};
+pub(crate) use edits::edits;
 pub use indexed_cluster::IndexedCluster;
 pub use inventory::{Inventory, ManagedPlugin};
 pub(crate) use plugin_variables::outdated_variables;

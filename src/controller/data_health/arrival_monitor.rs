@@ -331,13 +331,14 @@ impl ArrivalMonitor {
         let previous_suspects = std::mem::take(&mut self.suspects);
         let routes = Routes::of(&state.site.cluster, &state.site.relations);
         let unchecked = self.responses.unchecked(state);
+        let is_unchecked = |aggregator: &Name| unchecked.has(aggregator);
         let mut arrived = BTreeMap::new();
         let (mut intakes, mut findings) = (Vec::new(), BTreeMap::new());
         let mut missing_by_group = Vec::new();
         let (mut changed_columns, mut refusing_policies) = (Vec::new(), Vec::new());
         for (group, planner) in planners {
             let mut here =
-                compare_with_upstream(state, &routes, &self.policy_facts.metric_names, group, &arrived, &unchecked);
+                compare_with_upstream(state, &routes, &self.policy_facts.metric_names, group, &arrived, &is_unchecked);
             here.findings.extend(unchecked.finding(state, group, &here.arrived));
             here.findings.extend(policy_facts::unverified(state, &here.intakes, &here.arrived));
             let (stalled, unverified) = self.stalled_sets.find(state, group, &here.arrived, now.mono);

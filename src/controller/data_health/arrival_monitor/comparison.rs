@@ -5,7 +5,6 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
-use super::responses::Unchecked;
 use crate::config::model::{Routes, SetCoverage, SetIdentity, StoragePolicy};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::PluginFault;
@@ -44,7 +43,7 @@ pub(super) fn compare_with_upstream(
     metric_names: &BTreeMap<u64, Vec<String>>,
     name: &Name,
     arrived: &BTreeMap<&Name, ArrivedSets>,
-    unchecked: &Unchecked,
+    is_unchecked: &dyn Fn(&Name) -> bool,
 ) -> Comparison {
     let Some(planner) = state.planners.get(name) else { return Comparison::default() };
     let Some(group) = state.group(name) else { return Comparison::default() };
@@ -69,7 +68,7 @@ pub(super) fn compare_with_upstream(
         cluster: &state.site.cluster,
         group,
         aggregators: surveyed_copies(state, name),
-        is_unchecked: &|aggregator| unchecked.has(aggregator),
+        is_unchecked,
         collects: &|aggregator, producer| {
             planner.owners().get(producer).is_none_or(|owner| owner == aggregator) && !awaits_tick(aggregator, producer)
         },
