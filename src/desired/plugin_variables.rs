@@ -31,7 +31,9 @@ pub(super) fn review(
         for (instance, wanted) in &config.plugins {
             let plugin = instance_name(instance, &wanted.plugin, numbering);
             let is_user = wanted.configs.iter().any(|options| options.contains(&reference));
-            if is_user && last_applied.was_accepted(&Subject::Plugin(plugin.clone())) {
+            // The record of a first load can be older than the variables that were sent before it.
+            let loaded = Subject::Plugin(plugin.clone());
+            if is_user && last_applied.was_accepted(&loaded) && !last_applied.is_loading(&loaded) {
                 last_applied.keep_copy(&subject, AppliedKey::Variable { plugin, variable: variable.clone() });
             }
         }

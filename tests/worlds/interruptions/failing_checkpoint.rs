@@ -1,7 +1,7 @@
 //! While the checkpoint cannot be written, only hazardous reloads wait. A record that is late reloads no running plugin.
 
 use maestro::ldmsd::Verb;
-use maestro::report::catalog::daemon_settings::ReloadNeedsCheckpoint;
+use maestro::report::catalog::daemon_settings::{ReloadNeedsCheckpoint, VariableNeedsRestart};
 use maestro::simulation::daemon::LdmsVersion;
 
 use crate::harness::clusters::{TREE, edited, read, with_store};
@@ -65,15 +65,16 @@ fn next_maestro_reloads_a_plugin_that_it_finds_running_only_if_its_options_may_b
     use_variants(&[Variant::Peers]);
     let with = |option: &str| {
         let plugin = format!("name: edac, interval: 1s, config: [ {{ schema: loadavg, size: {option} }} ]");
-        edited(TREE, &[("name: loadavg, interval: 1s, config: [ { schema: loadavg } ]", &plugin)])
+        let yaml = edited(TREE, &[("name: loadavg, interval: 1s, config: [ { schema: loadavg } ]", &plugin)]);
+        yaml.replacen("endpoints:", "environment: { LDMS_COMPONENT_ID: '[1-6]' }, endpoints:", 1)
     };
     for (next_option, reloads) in [("1", 0), ("2", 1)] {
         let (mut world, node) = (running_world(LdmsVersion::V45, &with("1")), name("node-1"));
         world.kill(&node);
         world.run_for(5 * SECOND_US);
         let begin_us = world.now_us();
-        // Each of the two plugins gets `load`, `config` and `start`.
-        world.interrupt_after(6, Interruption::Kill);
+        // After `env`, each of the two plugins gets `load`, `config` and `start`.
+        world.interrupt_after(7, Interruption::Kill);
         world.restart(&node);
         world.run_for(5 * SECOND_US);
         assert!(!world.is_maestro_up() && world.plugins_on(&node).len() == 2);
@@ -83,6 +84,7 @@ fn next_maestro_reloads_a_plugin_that_it_finds_running_only_if_its_options_may_b
         world.run_for(30 * SECOND_US);
         let unloaded = sent(&world, begin_us, Verb::Term);
         assert_eq!(unloaded.iter().filter(|(daemon, _)| *daemon == "node-1").count(), reloads, "{unloaded:?}");
+        assert!(world.status().findings.iter().all(|found| found.code != VariableNeedsRestart::CODE));
         world.assert_converges();
     }
 }
