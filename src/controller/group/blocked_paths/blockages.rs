@@ -82,12 +82,16 @@ impl Blockages {
         let (mut culprits, mut unfollowed) = (Vec::new(), Stays::new());
         for (producer, owner) in state.owners() {
             let known = previous.remove(producer);
-            let Some(path) = Path::of(context, &outlets, producer, owner) else { continue };
+            let Some(path) = Path::of(context, &outlets, producer, owner) else {
+                unfollowed.extend(known.map(|known| (known.producer, Stay::OwnerUnresponsive)));
+                continue;
+            };
             if path.view.is_some_and(|view| view.is_connected) && !self.once_connected.contains(producer) {
                 self.once_connected.insert(producer.clone());
             }
             let is_known_cut = state.failed.detours.of(owner).is_some_and(|detour| detour.peers.contains_key(producer));
             if known.is_none() && !verdicts::is_followed(path.passage, path.view.is_some(), is_known_cut) {
+                unfollowed.extend((path.passage == Passage::Blocked).then(|| (producer.clone(), Stay::NotStarted)));
                 continue;
             }
 
@@ -95,9 +99,14 @@ impl Blockages {
             let evidence = Evidence::gather(context, Some(path.peer), path.view, origin);
             let presence = self.life_of(producer, owner, known.as_ref(), evidence, &survey).presence();
             let is_covered = survey.covered.contains(producer);
-            let loses_nothing = is_covered || !paths::may_have_samples(context, producer);
-            if loses_nothing || presence == Presence::NeverSeen {
-                unfollowed.push((producer.clone(), if loses_nothing { Stay::LosesNothing } else { Stay::NeverSeen }));
+            let stay = match presence {
+                _ if is_covered => Some(Stay::Covered),
+                _ if !paths::may_have_samples(context, producer) => Some(Stay::NoSamples),
+                Presence::NeverSeen => Some(Stay::NeverSeen),
+                Presence::Off | Presence::Unchanged => None,
+            };
+            if let Some(stay) = stay {
+                unfollowed.push((producer.clone(), stay));
                 if let Some(blockage) = known {
                     self.end(blockage, is_covered, state, context);
                 }

@@ -5,9 +5,9 @@
 //! | Sense | Limits | Holds although | Because |
 //! |---|---|---|---|
 //! | [`Evidence::is_silent`] | The first search, to one move | The daemon has been connected, or its aggregator is stalled | Scouts search on |
-//! | [`Evidence::is_silent_without_cause`] | The guests of a member | The daemon has been connected | A boot of the machine looks like that |
-//! | [`Evidence::has_no_sign_of_life`] | Whether a search begins at all | Its aggregator is stalled | Nodes can be off for weeks |
-//! | [`Evidence::is_unmanaged_and_unconnected`] | The retries of a failover, to one | The daemon has been connected | A failover already skips the managed daemons that are down |
+//! | [`Evidence::is_silent_without_cause`] | The members to try, to those with room and with deliveries of their own | The daemon has been connected | A boot of the machine looks like that |
+//! | [`Evidence::has_no_sign_of_life`] | The search, to scouts or to nothing ([`super::verdicts::Life`]) | Its aggregator is stalled | Nodes can be off for weeks |
+//! | [`Evidence::is_unmanaged_and_unconnected`] | The retries of a failover, to one, if maestro has not seen the producer deliver | The daemon has been connected | A failover already skips the managed daemons that are down |
 
 use super::paths;
 use crate::controller::facts::view::ProducerView;

@@ -139,7 +139,8 @@ impl Blockage {
         if self.scouting.is_visiting() {
             return Err(Stay::Visiting);
         }
-        let confirmed_at = self.blocked_since().ok_or(Stay::NotBlocked)? + CONFIRMATION;
+        let undecided = if context.is_overloaded { Stay::Overloaded } else { Stay::NotBlocked };
+        let confirmed_at = self.blocked_since().ok_or(undecided)? + CONFIRMATION;
         let turn = match self.check_moves_left(context) {
             _ if cuts.separate(&self.owner, &self.producer) => TURN.initial,
             Ok(()) => {

@@ -69,6 +69,9 @@ impl Blockages {
             let next = blockage.next_step_at(&self.rounds, context, &cuts).filter(|time| now < *time);
             let fallback = if is_busy { RETRY_INTERVAL } else { blockage.round_pause(now) };
             outcome.requeue_by(next.unwrap_or(now + fallback));
+            if !is_busy && next.is_some() && blockage.next_move_at(context, &cuts).is_err() {
+                stays.push((blockage.producer.clone(), Stay::RoundNotDue(blockage.round_pause(now))));
+            }
         }
         stays
     }

@@ -1,6 +1,7 @@
 //! Why a producer does not move, and the one place that logs it.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use tracing::{Level, debug, enabled};
 
@@ -15,21 +16,31 @@ pub(crate) enum Stay {
         "its daemon has never been seen, and its owner reaches others, so it counts as off and is not searched for"
     )]
     NeverSeen,
-    #[error("it has no samples to lose, or its previous owner still delivers them")]
-    LosesNothing,
+    #[error("its previous owner still delivers it")]
+    Covered,
+    #[error(
+        "no member could get samples from it now: it is passive, or its daemon is down, paused, drained or has none"
+    )]
+    NoSamples,
+    #[error("its owner has not started it yet")]
+    NotStarted,
+    #[error("its owner is silent or paused, so its path is not judged")]
+    OwnerUnresponsive,
 
     // From the first search, in `moves`.
     #[error("the updaters of {0} have stalled, which no other member would cure")]
     PeerStalled(Name),
     #[error("the latest check has not found its path blocked")]
     NotBlocked,
+    #[error("maestro is overloaded, so its view of the path may be out of date")]
+    Overloaded,
     #[error("it is on a visit")]
     Visiting,
     #[error("the turn of its owner is not over")]
     TurnLasts,
     #[error("its failover chooses the next member")]
     InFailover,
-    #[error("no untried member has kept delivering meanwhile")]
+    #[error("no untried member is ready, is not drained, and has kept delivering meanwhile")]
     NoWitness,
     #[error("its daemon may be off, and each untried member that delivers has enough such guests")]
     NoRoom,
@@ -39,10 +50,12 @@ pub(crate) enum Stay {
     CountsAsOff,
     #[error("its daemon does not respond to maestro and has had its one move, so only scouts search on")]
     TriedOnce,
-    #[error("all other members have failed too, so only scouts search on")]
+    #[error("no untried member is left, so only scouts search on")]
     TriedAll,
 
     // From `scouts`.
+    #[error("its next round of scouts is not due. The rounds are at least {0:?} apart")]
+    RoundNotDue(Duration),
     #[error("it is not the scout of this round")]
     AwaitsRound,
     #[error("no other member seems to work and suits a visit")]
@@ -52,13 +65,15 @@ pub(crate) enum Stay {
     #[error("its visit is over, but {0} cannot take it back")]
     SenderUnavailable(Name),
 
-    // From `trials::divert`, with the member that balancing has chosen.
+    // From `trials::divert`, with the member that the producer does not go to.
     #[error("balancing must not give it to {0} while a path is searched for")]
     InSearch(Name),
     #[error("balancing must not give it to {0} while its drained substitute may still connect")]
     SubstituteConnects(Name),
     #[error("{0} is bypassed, and its next trial is not due")]
     TrialNotDue(Name),
+    #[error("its home {0} gets no producers until a downstream aggregator has connected to it")]
+    HomeDisconnected(Name),
     #[error("{0} is cut off, and a trial with this producer would show nothing")]
     CutOff(Name),
 }
@@ -66,7 +81,7 @@ pub(crate) enum Stay {
 /// The producers that a step has left alone, each with its reason.
 pub(crate) type Stays = Vec<(Name, Stay)>;
 
-/// Logs each reason once for as long as it lasts.
+/// Logs each reason that the previous plan did not have.
 #[derive(Debug, Default)]
 pub(crate) struct StayLog {
     current: BTreeSet<(Name, Name, Stay)>,

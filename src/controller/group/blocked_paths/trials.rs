@@ -144,6 +144,13 @@ pub(crate) fn divert(
             new_owners.insert(producer.clone(), other.clone());
         }
     }
+    // Balancing proposes no move to such a member, and so no trial.
+    for home in candidates.iter().filter(|each| each.is_disconnected && state.failed.detours.bypasses(&each.name)) {
+        let away = state.homes.iter().filter(|(producer, own)| {
+            **own == home.name && state.owners().get(*producer) != Some(own) && !new_owners.contains_key(*producer)
+        });
+        stays.extend(away.map(|(producer, _)| (producer.clone(), Stay::HomeDisconnected(home.name.clone()))));
+    }
     stays
 }
 
