@@ -105,12 +105,15 @@ impl World {
             && self.has_bypassed_container()
     }
 
-    /// Returns whether a container has got no row lately, while one that is named after it has.
+    /// Returns whether a policy has stored no row lately, while one that is derived from it has, in a container of its own.
     pub(crate) fn has_bypassed_container(&self) -> bool {
         let since_us = self.now_us() - CALM_US - 3 * self.slowest_us();
         let recent = self.network.rows.iter().filter(|row| row.sampled_us > since_us);
-        let used: BTreeSet<&str> = recent.map(|row| row.container.as_str()).collect();
-        used.iter().filter_map(|container| container.split_once('-')).any(|(configured, _)| !used.contains(configured))
+        let used: BTreeSet<(&str, &str)> = recent.map(|row| (row.container.as_str(), row.policy.as_str())).collect();
+        used.iter().any(|(container, policy)| {
+            let Some((configured, suffix)) = container.split_once('-') else { return false };
+            policy.strip_suffix(&format!("-{suffix}")).is_some_and(|origin| !used.contains(&(configured, origin)))
+        })
     }
 
     /// Judges the cost of the whole run, and returns it with all failures so far.
