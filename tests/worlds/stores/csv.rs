@@ -52,15 +52,15 @@ fn exit_of_a_store_with_buffers_says_that_their_rows_may_be_lost() {
         let mut world = running_world(LdmsVersion::V45, &with_store("name: store_csv, config: { path: /data }", keys));
         let top = name("top");
         if is_killed {
-            world.kill(&top)
+            world.kill(&top);
         } else {
-            world.hang(&top)
+            world.hang(&top);
         }
         world.run_for(8 * SECOND_US);
         if is_killed {
-            world.restart(&top)
+            world.restart(&top);
         } else {
-            world.resume(&top)
+            world.resume(&top);
         }
         world.run_for(30 * SECOND_US);
         let events = Vec::from_iter(world.history.events.iter().map(|(_, event)| LoggedEvent::from(event)));
