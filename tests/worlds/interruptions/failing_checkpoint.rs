@@ -7,7 +7,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use crate::harness::clusters::{TREE, edited, read, with_store};
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::{name, running_world, sent};
-use crate::harness::variants::{Variant, use_variants};
+use crate::harness::variants::{Variant, as_written, use_variants};
 use crate::harness::world::{Interruption, SECOND_US};
 use crate::stores::rows_in;
 
@@ -62,7 +62,7 @@ fn policy_of_a_bare_daemon_follows_the_load_that_waits_for_the_checkpoint() {
 /// In the boot of a machine, the samplers change their instance faster than the checkpoint follows.
 #[test]
 fn next_maestro_reloads_a_plugin_that_it_finds_running_only_if_its_options_may_be_others() {
-    use_variants(&[Variant::Peers]);
+    as_written("it counts the commands of one sampler");
     let with = |option: &str| {
         let plugin = format!("name: edac, interval: 1s, config: [ {{ schema: loadavg, size: {option} }} ]");
         let yaml = edited(TREE, &[("name: loadavg, interval: 1s, config: [ { schema: loadavg } ]", &plugin)]);

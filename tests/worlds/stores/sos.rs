@@ -8,6 +8,7 @@ use maestro::simulation::daemon::LdmsVersion;
 
 use super::sent_to_top;
 use crate::harness::clusters::{read, with_store};
+use crate::harness::history::FaultCategory;
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::{name, running_world};
 use crate::harness::variants::{Variant, use_variants};
@@ -156,7 +157,11 @@ fn containers_of_plugins(world: &World) -> [String; 2] {
 #[test]
 fn plugin_with_the_name_of_a_shared_schema_gets_the_configured_container() {
     use_variants(&[Variant::Sets]);
-    let mut world = running_world(LdmsVersion::V45, &SHARED_SCHEMA.replace("store_sos", "store_csv"));
+    let mut world = World::new(1, LdmsVersion::V45, read(&SHARED_SCHEMA.replace("store_sos", "store_csv")));
+    // To bind the second list, the store may have to reconnect to one producer.
+    world.history.record_momentary_fault(world.now_us(), Some(&name("top")), FaultCategory::Impaired);
+    world.start_maestro();
+    world.run_for(40 * SECOND_US);
     assert_eq!((containers_of_plugins(&world), problems(&world)), (["c", "c-"].map(str::to_owned), vec![]));
     let shown = world.status().groups[0].aggregators[0].containers[0].to_string();
     assert!(shown.ends_with("(plugin procstat; plugin vmstat has the configured container)"), "{shown}");
