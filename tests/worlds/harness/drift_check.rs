@@ -209,8 +209,14 @@ fn check_policies(config: &DaemonConfig, at: &mut InspectedDaemon<'_>, faults: &
     let shown = query(at, Verb::StrgpStatus);
     let has_several_lists = at.world.history.has_several_lists();
     // With several lists of metrics, the rows show whether a policy is missing.
-    let missing = config.policies.keys().filter(|name| !has_several_lists && !shown.contains_key(name.as_str()));
-    faults.extend(missing.map(|name| (name.to_string(), "is not there".into())));
+    let missing = config.policies.iter().filter(|(name, _)| !has_several_lists && !shown.contains_key(name.as_str()));
+    // If two plugins share its schema, a policy waits for their first metric set.
+    let awaits_sets = |schema: &str| {
+        let plugins = at.world.cluster.plugins.values().filter(|plugin| plugin.schema() == Some(schema));
+        plugins.count() > 1 && !at.world.history.shapes.contains_key(schema)
+    };
+    let missing = missing.filter(|(_, wanted)| !wanted.policy.schema.as_deref().is_some_and(awaits_sets));
+    faults.extend(missing.map(|(name, _)| (name.to_string(), "is not there".into())));
     for (name, entry) in &shown {
         let mut wrong = |text: String| faults.push((name.to_string(), text));
         let configured = if has_several_lists { configured_policy(name) } else { name };
