@@ -213,7 +213,9 @@ fn check_policies(config: &DaemonConfig, at: &mut InspectedDaemon<'_>, faults: &
     // If two plugins share its schema, a policy waits for their first metric set.
     let awaits_sets = |schema: &str| {
         let plugins = at.world.cluster.plugins.values().filter(|plugin| plugin.schema() == Some(schema));
-        plugins.count() > 1 && !at.world.history.shapes.contains_key(schema)
+        let daemons = at.world.hosts.values().filter_map(|host| at.world.network.daemon(host));
+        let mut sets = daemons.flat_map(|daemon| daemon.directory_sets(at.world.now_us()));
+        plugins.count() > 1 && !at.world.history.shapes.contains_key(schema) && sets.all(|set| set.schema != schema)
     };
     let missing = missing.filter(|(_, wanted)| !wanted.policy.schema.as_deref().is_some_and(awaits_sets));
     faults.extend(missing.map(|(name, _)| (name.to_string(), "is not there".into())));

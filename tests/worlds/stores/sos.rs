@@ -10,7 +10,7 @@ use super::sent_to_top;
 use crate::harness::clusters::{read, with_store};
 use crate::harness::history::FaultCategory;
 use crate::harness::problems::{problem, problems};
-use crate::harness::scenarios::{name, running_world};
+use crate::harness::scenarios::{name, running_world, sent};
 use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
@@ -162,6 +162,8 @@ fn plugin_with_the_name_of_a_shared_schema_gets_the_configured_container() {
     world.history.record_momentary_fault(world.now_us(), Some(&name("top")), FaultCategory::Impaired);
     world.start_maestro();
     world.run_for(40 * SECOND_US);
+    let stopped = sent(&world, 0, Verb::PrdcrStop);
+    assert!(stopped.len() <= 1, "{stopped:?}");
     assert_eq!((containers_of_plugins(&world), problems(&world)), (["c", "c-"].map(str::to_owned), vec![]));
     let shown = world.status().groups[0].aggregators[0].containers[0].to_string();
     assert!(shown.ends_with("(plugin procstat; plugin vmstat has the configured container)"), "{shown}");
