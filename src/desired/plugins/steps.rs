@@ -10,8 +10,8 @@ use crate::util::Name;
 pub(super) const LOADED: &[i32] = &[17];
 /// The responses of a plugin that has a configuration already. (17 means that another instance has a set of the same name.)
 pub(super) const CONFIGURED: &[i32] = &[16, 22, EALREADY];
-/// The plugin is already running.
-const RUNNING: &[i32] = &[16];
+/// The plugin is already running. The development branch then refuses a `config` in the same way.
+pub(super) const RUNNING: &[i32] = &[16];
 /// The plugin is not running, which counts as success for `stop`.
 const NOT_RUNNING: &[i32] = &[22];
 /// The response of a few samplers to a second `config`.

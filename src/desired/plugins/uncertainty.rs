@@ -4,12 +4,12 @@
 //! then do its work twice or not at all. A loaded plugin therefore counts as configured, and its changes are written ahead.
 //! Only a plugin that tolerates a second `config`, and shows that it may lack the first, needs no such record.
 
-use super::steps::{CONFIGURED, configure};
+use super::steps::{CONFIGURED, RUNNING, configure};
 use super::unloading::{set_names, term_needs_config, unloaded_entry};
 use super::{DaemonPlugins, Instance, entry_of};
 use crate::desired::change::{Change, Step, WriteAhead};
 use crate::desired::subject::Subject;
-use crate::ldmsd::{Expectation, PluginLibrary, PluginProperty, Verb};
+use crate::ldmsd::{Expectation, LdmsVersion, PluginLibrary, PluginProperty, Verb};
 use crate::util::Name;
 
 impl DaemonPlugins<'_> {
@@ -66,7 +66,12 @@ impl DaemonPlugins<'_> {
         let Instance { name, wanted, entry, .. } = plugin;
         let lacks_set = PluginLibrary::named(&wanted.plugin).expectation() == Expectation::Periodic;
         let is_unconfigured = lacks_set || self.last_applied.was_refused(entry);
-        configure(name, wanted, if is_unconfigured { &[] } else { CONFIGURED }).collect()
+        configure(name, wanted, if is_unconfigured { self.proof_of_config(plugin) } else { CONFIGURED }).collect()
+    }
+
+    /// Returns the refusals of a `config` which show that an interrupted change has configured and started the plugin.
+    pub(super) fn proof_of_config(&self, plugin: &Instance<'_>) -> &'static [i32] {
+        if self.version == LdmsVersion::Main && self.last_applied.is_unknown(&plugin.entry) { RUNNING } else { &[] }
     }
 
     /// Returns whether a change of a plugin must be written ahead.

@@ -78,8 +78,12 @@ impl PluginChange {
     fn restart_if_undecidable(&self, world: &mut World) {
         let is_undecidable = |facts: &PluginFacts| {
             let trials = [Trial::ConfigTwice, Trial::UnloadUnconfigured];
+            let [is_second_fatal, is_unload_fatal] =
+                trials.map(|trial| facts.result(trial) == Some(TrialResult::Fatal));
+            // A second `config` of `file_importer` subscribes again, so that it imports each file twice.
             self.after.contains(&facts.library)
-                && trials.map(|trial| facts.result(trial)) == [Some(TrialResult::Fatal); 2]
+                && is_unload_fatal
+                && (is_second_fatal || facts.library == "file_importer")
         };
         let is_advised = world.status().findings.iter().any(|condition| condition.code == PluginNeedsRestart::CODE);
         if is_advised && PluginFacts::all(self.version).iter().any(is_undecidable) {

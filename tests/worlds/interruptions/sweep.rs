@@ -153,9 +153,11 @@ fn accepted_options(world: &World, daemon: &Name, plugin: &str) -> Vec<String> {
         options.drain(..options.len().saturating_sub(1));
     } else if plugin.starts_with("store")
         || plugin.starts_with("blob_")
+        || ["darshan_stream_store", "kokkos_store", "kokkos_appmon_store"].contains(&plugin)
         || since_load.iter().any(|command| command.verb == Verb::Start)
     {
-        // Only a plugin that subscribes in each `config` would do its work twice. A blob writer reopens its files instead.
+        // Only a plugin that subscribes in each `config` would do its work twice. A blob writer reopens its files
+        // instead, and ldmsd refuses the same subscription of a stream store.
         options.sort();
         options.dedup();
     }
