@@ -209,8 +209,10 @@ fn is_hidden_by_systemd(path: &Path, mountinfo: &str) -> bool {
 fn is_read_only(device: u64, mountinfo: &str) -> bool {
     let device = format!("{}:{}", major(device), minor(device));
     mountinfo.lines().filter(|mount| mount.split(' ').nth(2) == Some(&device)).any(|mount| {
-        // The last field holds the superblock options. The per-mount options come earlier.
-        mount.rsplit(' ').next().is_some_and(|options| options.split(',').any(|option| option == "ro"))
+        // The last field holds the superblock options. The per-mount options come earlier. After an error, ext4 keeps
+        // `rw` there.
+        let mut options = mount.rsplit(' ').next().into_iter().flat_map(|options| options.split(','));
+        options.any(|option| matches!(option, "ro" | "emergency_ro"))
     })
 }
 
@@ -243,11 +245,12 @@ mod tests {
     }
 
     #[test]
-    fn read_only_mount_of_a_writable_disk_is_not_a_fault() {
+    fn read_only_file_system_is_a_fault_and_a_read_only_mount_is_not() {
         let mountinfo = "67 47 7:0 / /data ro,relatime shared:1 - ext4 /dev/loop0 rw,errors=remount-ro\n\
-                         68 47 7:1 / /old rw,relatime - ext4 /dev/loop1 ro,seclabel\n";
+                         68 47 7:1 / /old rw,relatime - ext4 /dev/loop1 ro,seclabel\n\
+                         69 47 7:2 / /broken rw,relatime - ext4 /dev/loop2 rw,errors=remount-ro,emergency_ro\n";
         let device = |minor| nix::sys::stat::makedev(7, minor);
-        assert_eq!([0, 1, 2].map(|minor| is_read_only(device(minor), mountinfo)), [false, true, false]);
+        assert_eq!([0, 1, 2, 3].map(|minor| is_read_only(device(minor), mountinfo)), [false, true, true, false]);
     }
 
     #[test]
