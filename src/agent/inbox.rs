@@ -18,6 +18,8 @@ pub(crate) struct Inbox {
     pub(crate) sections: Option<Sections>,
     /// The metric sets whose metric names are to be read.
     pub(crate) lookups: BTreeSet<String>,
+    /// The set of `dstat` that is to be read.
+    pub(crate) dstat_set: Option<String>,
     /// The services whose message counts are to be read.
     pub(crate) services: Vec<MessagingService>,
     /// The connection that `work` is meant for.
@@ -63,6 +65,7 @@ impl Inbox {
             Message::LookUp { set } => {
                 self.lookups.insert(set);
             }
+            Message::ReadWritten { set } => self.dstat_set = Some(set),
             Message::CountMessages(services) => self.services = services,
             Message::QuerySets { session, sets, is_urgent } => {
                 self.add_work(session, Work { probe: SetProbe { sets, is_urgent }, ..Work::default() });

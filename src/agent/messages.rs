@@ -12,7 +12,7 @@ use super::{Collected, Observed, Scope, Sections, Unreadable};
 use crate::config::model::MessagingService;
 use crate::desired::Change;
 use crate::ldmsd::Numbering;
-use crate::ldmsd::codec::MetricList;
+use crate::ldmsd::codec::{Counter, MetricList};
 use crate::report::DownReason;
 use crate::util::Name;
 
@@ -31,6 +31,9 @@ pub enum Message {
     },
     /// Read the metric names of a set, on a connection of its own. Success yields a [`Report::Metrics`].
     LookUp { set: String },
+    /// Read from a set of `dstat` how many bytes the daemon has written, on a connection of its own. Success yields a
+    /// [`Report::Written`].
+    ReadWritten { set: String },
     /// Read what these services have received, on a connection of its own. The result is a [`Report::Counts`].
     CountMessages(Vec<MessagingService>),
     /// Query an aggregator for all metric sets that it collects. The result is a [`Report::Sets`].
@@ -69,6 +72,8 @@ pub struct ApplyRequest {
 pub enum Report {
     /// The result of a [`Message::LookUp`].
     Metrics(MetricList),
+    /// The result of a [`Message::ReadWritten`].
+    Written(Counter),
     /// The result of a [`Message::CountMessages`].
     Counts(MessageCounts),
     /// An aggregator has responded to its first probe. [`Report::Up`] or [`Report::Down`] follows.

@@ -7,7 +7,7 @@
 use self::reading::Responses;
 pub use self::reading::Unreadable;
 use super::{Observed, Scope, Sections};
-use crate::ldmsd::observation::{ObservedListener, ObservedProducer, PluginSets, StartupSettings};
+use crate::ldmsd::observation::{Dstat, ObservedListener, ObservedProducer, PluginSets, StartupSettings};
 use crate::ldmsd::status::{ProducerCounts, SetInfo, SetMemory, Threads};
 use crate::ldmsd::{Attribute, Build, Command, Numbering, Observation, Response, Verb};
 
@@ -108,7 +108,7 @@ impl StatusQuery {
         if scope.plugins {
             commands.push(Command::new(Verb::PlugnStatus));
         }
-        if self.reads_own_sets() {
+        if self.reads_own_sets() || (scope.plugins && self.sections.aggregates) {
             commands.push(Command::new(Verb::PlugnSets));
         }
         if scope.at_start {
@@ -142,7 +142,7 @@ impl StatusQuery {
     pub(crate) fn parse(
         &self,
         responses: &[Response],
-        directory: Vec<SetInfo>,
+        mut directory: Vec<SetInfo>,
     ) -> Result<(Observed, Fingerprint), Unreadable> {
         let scope = &self.scope;
         let is_busy = responses.iter().any(Response::is_daemon_busy);
@@ -193,12 +193,24 @@ impl StatusQuery {
         }
         observed.copies = scope.copies.then(|| directory.clone());
         if scope.plugins {
-            let plugins = responses.json(Verb::PlugnStatus)?;
-            let mut sets: Vec<PluginSets> = Vec::new();
+            let mut plugins: Option<Vec<_>> = responses.json(Verb::PlugnStatus)?;
+            let mut sets: Vec<PluginSets> = match self.sections {
+                Sections { samples: true, .. } => responses.json(Verb::PlugnSets)?.unwrap_or_default(),
+                // Only the write meter depends on this response.
+                Sections { aggregates: true, .. } => responses.json(Verb::PlugnSets).ok().flatten().unwrap_or_default(),
+                _ => Vec::new(),
+            };
+            if let Some(plugins) = &mut plugins
+                && let Some(dstat) = Dstat::among(plugins, &sets)
+            {
+                dstat.hide(plugins, &mut sets, &mut directory);
+                observed.dstat = (self.sections.aggregates || dstat.is_meter()).then(|| Box::new(dstat));
+            }
             if self.reads_own_sets() {
-                sets = responses.json(Verb::PlugnSets)?.unwrap_or_default();
                 observed.published = Some(Observation::published_from(&directory));
                 observed.newest = Some(Observation::newest_from(&sets, &directory));
+            } else {
+                sets.clear();
             }
             observed.plugins = plugins.map(|plugins| Observation::plugins_from(plugins, sets, directory));
         }

@@ -23,7 +23,7 @@ use crate::desired::{Assignment, IndexedCluster, Subject};
 use crate::ldmsd::Expectation;
 use crate::ldmsd::decomposition::Decompositions;
 use crate::report::status::Refusal;
-use crate::util::{MonoTime, Name, Now};
+use crate::util::{MonoTime, Name, NameSet, Now};
 
 /// The configuration in effect, the state of the daemons, and the plans of the groups.
 #[derive(Debug, Default)]
@@ -35,6 +35,8 @@ pub(super) struct ClusterState {
     pub(super) schedule: UpdateSchedule,
     pub(super) shard: Shard,
     pub(super) drains: Drains,
+    /// The aggregators on maestro's own host whose disks are full or read-only.
+    pub(super) full_disks: NameSet,
     pub(super) daemons: Daemons,
     /// The planners of the groups that this maestro instance manages, by group name.
     pub(super) planners: BTreeMap<Name, GroupPlanner>,

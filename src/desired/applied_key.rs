@@ -68,6 +68,7 @@ impl AppliedKey {
         }
         match stored {
             "log file" => Of(Subject::LogFile),
+            "write meter" => Of(Subject::WriteMeter),
             "stream service" => Of(Subject::Service(MessagingService::Streams)),
             "message service" => Of(Subject::Service(MessagingService::Messages)),
             _ => {
@@ -116,7 +117,7 @@ mod tests {
         let stored = "authentication domain a|listener sock:1|environment variable A|setting log_level of a|setting banner|\
             plugin a|advertiser a|producer listener a|storage policy a|start of a|library a|\
             permanent configuration of a|reload of plugin a|adopted updater a|subscription stream a .*|\
-            main config of plugin a|\
+            main config of plugin a|write meter|\
             subscription message_tag a .*|undeletable a|opened by a: b/c|log file|stream service|message service";
         for stored in stored.split('|') {
             let key = AppliedKey::read(stored);

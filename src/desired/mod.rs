@@ -23,6 +23,7 @@
 //! | [`indexed_cluster`], [`omitted_auth`] | What is derived once for each configuration? Which authentication applies if the file gives none? |
 //! | [`updaters`], [`producers`], [`policies`] | Which commands add, replace and remove these objects, in which order? |
 //! | [`destinations`], [`store_plugins`], [`plugins`] | When may a plugin be loaded, configured or unloaded? |
+//! | [`write_meter`] | When does a CSV store get the plugin that counts its written bytes? |
 //! | [`variable_order`] | What waits for a variable? |
 //! | [`set_names`], [`renamed`] | What is a metric set called, and would a reload rename it? |
 //! | [`second_cluster`], [`advertiser_hosts`], [`unmanaged`], [`doubled_data`] | Which objects belong to someone else, and which of them double maestro's data? |
@@ -70,6 +71,7 @@ mod unmanaged;
 mod updaters;
 mod variable_order;
 mod withholding;
+pub(crate) mod write_meter;
 mod write_only;
 
 pub(crate) use advertiser_hosts::AdvertiserHosts;

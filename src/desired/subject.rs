@@ -36,6 +36,8 @@ pub enum Subject {
     /// A temporary fast updater.
     Boost(Name),
     StoragePolicy(Name),
+    /// maestro's own instance of `dstat`.
+    WriteMeter,
 }
 
 impl fmt::Display for Subject {
@@ -59,6 +61,7 @@ impl fmt::Display for Subject {
             Subject::Updater(name) => write!(f, "updater {name}"),
             Subject::Boost(name) => write!(f, "temporary updater {name}"),
             Subject::StoragePolicy(name) => write!(f, "storage policy {name}"),
+            Subject::WriteMeter => f.write_str("write meter"),
         }
     }
 }

@@ -3,6 +3,7 @@
 //! The state is parsed from status replies ([`crate::ldmsd::protocol::status_replies`]). Permission bits, plugin
 //! configurations and subscriptions are missing, because daemons do not report them.
 
+mod dstat;
 mod plugins;
 mod policies;
 mod producers;
@@ -12,6 +13,7 @@ use std::collections::BTreeMap;
 
 use litemap::LiteMap;
 
+pub use self::dstat::Dstat;
 pub use self::plugins::{NewestSample, ObservedPlugin, ObservedSet, PluginSets, PublishedSet};
 pub use self::policies::ObservedPolicy;
 pub use self::producers::{ObservedListener, ObservedProducer, ObservedProducerSet, ProducerState};
@@ -28,8 +30,10 @@ pub struct Observation {
     pub listeners: BTreeMap<Name, ObservedListener>,
     pub updaters: BTreeMap<Name, ObservedUpdater>,
     pub policies: BTreeMap<Name, ObservedPolicy>,
-    /// The loaded plugins, by instance name.
+    /// The loaded plugins, by instance name, except for maestro's write meter.
     pub plugins: LiteMap<Name, ObservedPlugin>,
+    /// Known only for aggregators, and for a daemon with a write meter.
+    pub dstat: Option<Box<Dstat>>,
     /// The metric sets that the daemon itself publishes, by name. Known only for daemons that sample.
     pub published: LiteMap<String, PublishedSet>,
     /// The startup settings. Known only for daemons whose configuration specifies any of them.

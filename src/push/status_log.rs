@@ -64,7 +64,8 @@ fn update_record(
         Some(look) => journal.look(look),
         None => journal.look_away(),
     }
-    for (at_ms, event) in recorder.take_losses() {
-        journal.add_loss(at_ms, &event, &cluster, &relations);
+    let losses = recorder.take_losses();
+    if !losses.is_empty() {
+        journal.add_losses(&losses, &cluster, &relations);
     }
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::catalog::meaning::Alarm;
 use super::code::Code;
 use super::details::Details;
 use super::event::{ClusterEvent, join_sentences};
@@ -49,6 +50,9 @@ pub struct Condition {
     /// The number of metric sets that are lost; 0 if only some samples are lost, and `None` if nothing is lost.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lost: Option<usize>,
+    /// For the fault of a plugin, the number of undrained daemons that run it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub among: Option<usize>,
     /// The storage policies that do not store the metric sets.
     #[serde(skip_serializing_if = "serde_hostlist::is_empty", with = "serde_hostlist")]
     pub policies: NameSet,
@@ -119,7 +123,8 @@ impl Condition {
         ClusterEvent {
             code: self.code.clone(),
             is_warning: self.is_warning(),
-            is_critical: self.severity == Severity::Critical,
+            // Only the status of the whole cluster shows whether the fault of a sampler is widespread.
+            is_critical: self.severity == Severity::Critical && self.code.meaning().alarm != Alarm::Sickness,
             what: self.what.clone(),
             advice: self.advice.clone(),
             daemons: self.daemons(),

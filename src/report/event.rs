@@ -1,6 +1,7 @@
 //! An event: something that happens once.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -44,6 +45,9 @@ pub struct ClusterEvent {
     pub uncollected: NameSet,
     /// The samples that were lost in the outage that this event ends.
     pub gap: Option<Box<Gap>>,
+    /// For each plugin of a sampler that has restarted, the time that its lost samples stand for, in milliseconds since
+    /// the epoch. Only the record of gaps counts that, as it does the outages of samplers.
+    pub unsampled_ms: Vec<Range<u64>>,
     /// Whether samples may have been lost that `gap` does not count.
     pub is_loss_unknown: bool,
     /// Whether a CSV store has exited, which loses its buffered rows unless it was stopped cleanly.

@@ -118,7 +118,7 @@ impl EventRecorder {
             debug!("{}", event.line());
             return;
         }
-        if event.gap.is_some() || event.is_loss_unknown {
+        if event.gap.is_some() || event.is_loss_unknown || !event.unsampled_ms.is_empty() {
             lock(&self.0.losses).push((now_ms(), event.clone()));
         }
         if event.is_repeated {

@@ -29,6 +29,8 @@ pub type Reports = Flatten<array::IntoIter<Option<Report>, 2>>;
 pub struct SideRequests {
     /// The metric sets whose metric names are wanted.
     pub lookups: BTreeSet<String>,
+    /// The set of `dstat` whose count of written bytes is wanted.
+    pub dstat_set: Option<String>,
     /// The services whose message counts are wanted.
     pub services: Vec<MessagingService>,
 }
@@ -98,7 +100,11 @@ impl VirtualAgent {
             self.target.sections = sections;
         }
         let Some(session) = &mut self.session else { return SideRequests::default() };
-        let requests = SideRequests { lookups: take(&mut inbox.lookups), services: take(&mut inbox.services) };
+        let requests = SideRequests {
+            lookups: take(&mut inbox.lookups),
+            dstat_set: inbox.dstat_set.take(),
+            services: take(&mut inbox.services),
+        };
         session.on_inbox(*inbox, MonoTime::from_micros(now_us - self.origin_us));
         requests
     }

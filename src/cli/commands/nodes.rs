@@ -12,7 +12,7 @@ use crate::cli::selection::name_query::query_by_names;
 use crate::config::model::Exemption;
 use crate::report::status::nodes::describe_exemption;
 use crate::report::status::text::table;
-use crate::report::status::{DaemonState, Node, NodeFilter, Status};
+use crate::report::status::{DaemonState, Node, NodeFilter, Status, restarts};
 use crate::report::{clock, now_ms, utc};
 use crate::util::printable;
 use crate::util::words::format_elapsed;
@@ -181,6 +181,7 @@ fn remarks(node: &Node, is_wide: bool, now_ms: u64) -> String {
     if !node.why.is_empty() {
         remarks.push(node.why.clone());
     }
+    remarks.extend(node.restarts.map(restarts::describe));
     if node.awaits_restart {
         remarks.push("waiting for a restart".to_owned());
     }

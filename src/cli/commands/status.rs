@@ -46,8 +46,8 @@ pub struct StatusArguments {
     #[arg(value_name = "NAME")]
     names: Vec<String>,
 
-    /// Report OK while at most this percentage of the producers of each group is missing because their samplers are
-    /// down or unreachable
+    /// Report OK while at most this percentage of the producers of each group is down, unreachable or
+    /// restarting repeatedly, or has a plugin that is hung, blocked or stopped
     #[arg(long, value_name = "PERCENT", default_value_t = 0, value_parser = clap::value_parser!(u8).range(0..=100))]
     #[arg(conflicts_with = "names")]
     tolerate: u8,

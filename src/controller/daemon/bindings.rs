@@ -135,7 +135,7 @@ impl Bindings {
     }
 
     /// Returns whether a running policy is meant to store a set that it matches.
-    pub(super) fn is_meant_for(&self, policy: &Name, set: &str) -> bool {
+    pub(crate) fn is_meant_for(&self, policy: &Name, set: &str) -> bool {
         match self.followed.get(policy) {
             Some(configured) => configured.policy_for(set).is_none(),
             None => {

@@ -47,6 +47,7 @@ impl Reconciler {
             }
             Report::FirstResponse
             | Report::Metrics(_)
+            | Report::Written(_)
             | Report::Counts(_)
             | Report::Silence(_)
             | Report::Unreadable { .. }

@@ -1,5 +1,7 @@
 //! The results of a reconciler, which the controller applies.
 
+use std::ops::Range;
+
 use crate::agent::{ApplyRequest, FailureKind};
 use crate::controller::facts::boost_request::ReturnedSets;
 use crate::controller::facts::finding::Finding;
@@ -7,7 +9,7 @@ use crate::controller::sampling::NewSample;
 use crate::report::ClusterEvent;
 use crate::report::DownReason;
 use crate::util::time::earlier;
-use crate::util::{MonoTime, Name};
+use crate::util::{MonoTime, Name, WallTime};
 
 /// What a report of an agent means for the rest of the controller.
 #[derive(Debug, Default)]
@@ -60,7 +62,10 @@ pub(crate) enum HealthChange {
     Rejecting(DownReason, FailureKind),
     /// The daemon is up again, with no sign of a restart.
     Returned,
-    Restarted,
+    Restarted {
+        /// The time in which maestro had no connection; `None` if it had none before.
+        outage: Option<Range<WallTime>>,
+    },
 }
 
 /// The result of comparing a daemon with its desired state.

@@ -26,7 +26,7 @@ pub(super) fn read_back_scope(changes: &[Change], config: &DaemonConfig, observe
             Subject::Updater(_) | Subject::Boost(_) => scope.updaters = true,
             Subject::ProducerListener(_) => scope.listeners = true,
             Subject::StoragePolicy(_) => scope.policies = true,
-            Subject::Plugin(_) => {
+            Subject::Plugin(_) | Subject::WriteMeter => {
                 scope.plugins = true;
                 // When a store is re-created, its storage policies are deleted first.
                 scope.policies |= change.steps.iter().any(|step| step.command.verb == Verb::StrgpDel);

@@ -14,7 +14,7 @@ use crate::controller::facts::update_schedule::ExactTiming;
 use crate::controller::sampling::{PluginStats, Restart};
 use crate::desired::{
     Assignment, Change, DaemonConfig, DaemonPlugins, IndexedCluster, Subject, Withheld, changes,
-    invalidate_message_subscriptions, samplers,
+    invalidate_message_subscriptions, samplers, write_meter,
 };
 use crate::ldmsd::decomposition::Decompositions;
 use crate::report::catalog::events::daemons::ExternalChangeDetected;
@@ -92,7 +92,7 @@ impl Reconciler {
             Needs::default()
         } else {
             outcome.events.extend(self.log_edits(&config));
-            self.needs(&config, plugin_stats, now)
+            self.needs(site, &config, plugin_stats, now)
         };
         let stopped = needs.changes.iter().flat_map(Change::stopped_updaters);
         for updater in stopped.filter_map(|name| self.observed.updaters.get(&name)) {
@@ -209,8 +209,14 @@ impl Reconciler {
     }
 
     /// Returns the changes that lead to `config`, and those that restart interrupted plugins.
-    fn needs(&mut self, config: &DaemonConfig, plugin_stats: &PluginStats, now: Now) -> Needs {
-        let changes = changes(config, &self.observed, &self.last_applied, self.numbering);
+    fn needs(&mut self, site: &IndexedCluster, config: &DaemonConfig, plugin_stats: &PluginStats, now: Now) -> Needs {
+        let (name, observed, last_applied) = (self.name(), &self.observed, &self.last_applied);
+        let mut changes = changes(config, observed, last_applied, self.numbering);
+        // The meter of an aggregator that two clusters share belongs to the first.
+        if self.identity.name_prefix().is_none() {
+            let is_last_level = site.relations.groups_above(name).next().is_none();
+            write_meter::add_change(name, is_last_level, config, observed, last_applied, self.numbering, &mut changes);
+        }
         let may_reload = |plugin: &Name| {
             let mut own = changes.iter().filter(|change| change.subject == Subject::Plugin(plugin.clone()));
             let lacks_variable = own.any(|change| change.after.iter().any(|it| matches!(it, Subject::Environment(_))));

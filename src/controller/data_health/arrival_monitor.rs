@@ -17,10 +17,12 @@ mod undelivered_sets;
 mod unfetched_sets;
 mod unreported_sets;
 mod unstored_samples;
+mod unwritten_rows;
 
 pub(crate) use comparison::{ArrivedSets, surveyed_copies};
 pub(crate) use policy_facts::Inquiry;
 use responses::Responses;
+pub(crate) use unwritten_rows::Writing;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -37,6 +39,7 @@ use self::stalled_updaters::StalledUpdaters;
 use self::undelivered_sets::UndeliveredSets;
 use self::unfetched_sets::UnfetchedSets;
 use self::unstored_samples::UnstoredSamples;
+use self::unwritten_rows::{Listing, UnwrittenRows};
 use crate::config::model::MessagingService;
 use crate::config::model::Routes;
 use crate::controller::daemon::{Reconciler, UnreportedSet};
@@ -48,7 +51,7 @@ use crate::controller::facts::subscriptions::services_to_query;
 use crate::controller::facts::view::{MAX_SETS_FOR_STORE_QUERY, offered_sets};
 use crate::controller::state::{ClusterState, Connection};
 use crate::ldmsd::Observation;
-use crate::ldmsd::codec::MetricList;
+use crate::ldmsd::codec::{Counter, MetricList};
 use crate::ldmsd::status::FetchStats;
 use crate::report::DerivedContainer;
 use crate::report::{ClusterEvent, ConditionId, Endings};
@@ -102,6 +105,7 @@ pub(crate) struct ArrivalMonitor {
     undelivered_sets: UndeliveredSets,
     unfetched_sets: UnfetchedSets,
     unstored_samples: UnstoredSamples,
+    unwritten_rows: UnwrittenRows,
     /// The active alerts, by the ID of their condition.
     alerts: BTreeMap<ConditionId, Alert>,
     /// How many producers each aggregator has memory for, if that is fewer than its group has.
@@ -238,6 +242,17 @@ impl ArrivalMonitor {
         self.request_survey(now);
     }
 
+    pub(crate) fn on_written_read(&mut self, state: &ClusterState, store: &Name, written: Counter, now: MonoTime) {
+        if let Some(daemon) = state.daemons.get(store) {
+            self.unwritten_rows.on_reading(store, daemon, written, now);
+        }
+    }
+
+    /// Returns `None` for an aggregator whose writes are not measured.
+    pub(crate) fn writing_of(&self, store: &Name) -> Option<Writing> {
+        self.unwritten_rows.of(store)
+    }
+
     /// Returns the names of the metrics that have been read, by digest.
     pub(crate) fn metric_names(&self) -> &BTreeMap<u64, Vec<String>> {
         &self.policy_facts.metric_names
@@ -277,6 +292,7 @@ impl ArrivalMonitor {
     pub(crate) fn retain(&mut self, state: &ClusterState) {
         self.stores_queried_at.retain(|aggregator, _| state.planner_of(aggregator).is_some());
         self.producer_limits.retain(|aggregator, _| state.planner_of(aggregator).is_some());
+        self.unwritten_rows.retain(state);
     }
 
     /// Discards all state. Returns whether there were active alerts.
@@ -314,13 +330,13 @@ impl ArrivalMonitor {
         is_due
     }
 
-    /// Compares each level with its upstream level, starting at the samplers, and updates the alerts and producer
-    /// limits.
     /// Returns the aggregators that lastingly skip fetches.
     pub(crate) fn skipping_aggregators(&self) -> impl Iterator<Item = &Name> {
         self.missed_fetches.skipping()
     }
 
+    /// Compares each level with its upstream level, starting at the samplers, and updates the alerts and producer
+    /// limits.
     fn evaluate(&mut self, state: &ClusterState, now: Now) -> Evaluation {
         if std::mem::take(&mut self.has_adopted) {
             self.unseen_until = now.mono + ADOPTION_PERIOD;
@@ -336,6 +352,7 @@ impl ArrivalMonitor {
         let (mut intakes, mut findings) = (Vec::new(), BTreeMap::new());
         let mut missing_by_group = Vec::new();
         let (mut changed_columns, mut refusing_policies) = (Vec::new(), Vec::new());
+        let (mut events, mut inquiries) = (Vec::new(), Vec::new());
         for (group, planner) in planners {
             let mut here =
                 compare_with_upstream(state, &routes, &self.policy_facts.metric_names, group, &arrived, &is_unchecked);
@@ -347,6 +364,12 @@ impl ArrivalMonitor {
             here.findings
                 .extend(state.group(group).into_iter().flat_map(|own| derived_containers::bypassed(state, own)));
             findings.insert(group.clone(), here.findings);
+            let arrays = &self.policy_facts.arrays;
+            let listing = Listing { state, group, arrived: &here.arrived, missing: &here.missing, arrays };
+            let audit = self.unwritten_rows.audit(&listing, now);
+            here.missing.extend(audit.missing);
+            events.extend(audit.events);
+            inquiries.extend(audit.inquiries);
             intakes.extend(here.intakes);
             arrived.insert(group, here.arrived);
             changed_columns.extend(here.changed_columns);
@@ -390,13 +413,14 @@ impl ArrivalMonitor {
         }
 
         let had_alerts = self.alerts().next().is_some();
-        let (mut endings, mut events) = self.replace_alerts(state, alerts, &arrived, now);
+        let (mut endings, losses) = self.replace_alerts(state, alerts, &arrived, now);
+        events.extend(losses);
         let missing = self.alerts.values().flat_map(|alert| &alert.problem.sets).map(|each| &*each.set).collect();
         endings.extend(self.missed_fetches.update(state, &arrived, &missing, self.unseen_until, now));
         let alerts_changed = had_alerts || self.alerts().next().is_some();
         let recovered_at = self.last_evaluated_at.midpoint(now.mono);
         events.extend(self.file_columns.update(state, &intakes));
-        let inquiries = self.policy_facts.inquiries(state, &intakes, now.mono);
+        inquiries.extend(self.policy_facts.inquiries(state, &intakes, now.mono));
         events.extend(self.unfetched_sets.update(state, &arrived, recovered_at, self.unseen_until, now));
         events.extend(self.unstored_samples.update(state, &arrived, recovered_at, self.unseen_until, now));
         let groups_to_replan = self.replace_limits(state, limits);

@@ -46,6 +46,8 @@ pub(crate) enum StoreFault {
     LacksKey(&'static str),
     /// The store plugin takes samples, but its own statistics show that it sends none to its server.
     NotSent,
+    /// The store plugin takes samples, but its ldmsd writes almost nothing.
+    Unwritten,
     /// The container has other columns than the set has metrics.
     OtherColumns,
     /// The first set of the policy had different metrics.

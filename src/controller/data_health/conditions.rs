@@ -16,8 +16,8 @@ use crate::report::catalog::plugins::{
     PluginBlocked, PluginHung, PluginIdle, PluginNoSamples, PluginStopped, UnmanagedPluginStopped,
 };
 use crate::report::catalog::storage::{
-    DecompositionNoRows, DecompositionRequired, MetricDifference, NotWriting, SchemaMismatch, StoreColumnsChanged,
-    StoreMetricMissing, StoreNotSending, StoreNotWriting, StoreSite, StoreStalled,
+    DecompositionNoRows, DecompositionRequired, MetricDifference, NotWriting, RowsNotWritten, SchemaMismatch,
+    StoreColumnsChanged, StoreMetricMissing, StoreNotSending, StoreNotWriting, StoreSite, StoreStalled,
 };
 use crate::util::{Name, NameSet};
 
@@ -143,6 +143,7 @@ fn store_fault(
         StoreFault::Locked => StoreNotWriting { site, sets, reason: NotWriting::MayBeLocked }.into(),
         StoreFault::LacksKey(key) => StoreNotWriting { site, sets, reason: NotWriting::LacksKey(key) }.into(),
         StoreFault::NotSent => StoreNotSending { site, sets }.into(),
+        StoreFault::Unwritten => RowsNotWritten { site, sets }.into(),
         StoreFault::OtherColumns => StoreColumnsChanged { site, sets }.into(),
         StoreFault::OtherMetrics => SchemaMismatch { site, sets, difference, is_confirmed: true }.into(),
         StoreFault::PredictedOtherMetrics => SchemaMismatch { site, sets, difference, is_confirmed: false }.into(),

@@ -21,6 +21,14 @@ pub(crate) fn newest_arrived(levels: &[Ticks], at: WallTime) -> WallTime {
     fetched_at
 }
 
+/// Returns the time that the lost samples of one set stand for, in milliseconds since the epoch. The parameters are those
+/// of [`GapEstimate::add`].
+pub(crate) fn lost_period(sampled: Ticks, fetched: Ticks, interruption: Range<WallTime>) -> Range<u64> {
+    let mut estimate = GapEstimate::default();
+    estimate.add(&Name::from(""), sampled, fetched, interruption);
+    estimate.each.into_values().next().map_or_default(|gap| gap.from_ms..gap.until_ms)
+}
+
 /// Adds up the lost samples of several metric sets.
 #[derive(Debug, Default)]
 pub(crate) struct GapEstimate {

@@ -40,7 +40,7 @@ pub(crate) use conditions::{MissingSets, group_by_cause, sampling_fault};
 pub(crate) use intake::Intake;
 pub(crate) use level::Level;
 pub(crate) use level::{Arrived, Missing};
-pub(crate) use loss_estimate::{GapEstimate, newest_arrived};
+pub(crate) use loss_estimate::{GapEstimate, lost_period, newest_arrived};
 pub(crate) use memory::{memory_warning, producer_limits};
 pub(crate) use spare_stores::mismatched_spares;
 

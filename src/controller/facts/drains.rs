@@ -34,6 +34,8 @@ pub(crate) struct Drain {
 pub(crate) enum StoreFailure {
     /// The store cannot keep up. Its rest has a backoff of its own.
     TooSlow,
+    /// The store has written almost nothing of its CSV rows. It rests like a slow one.
+    WritesNothing,
     /// A policy refuses the current metrics. The end of that shows without any producer, and ends the drain.
     RefusesMetrics,
     /// The disk is full, or a policy is rejected or not running.
@@ -74,13 +76,18 @@ impl Drains {
         self.of(aggregator).is_some()
     }
 
+    /// Returns whether an operator or the configuration has drained a daemon.
+    pub(crate) fn is_in_maintenance(&self, daemon: &Name) -> bool {
+        self.of(daemon).is_some_and(|drain| drain.cause != DrainCause::StoreFailure)
+    }
+
     /// Returns whether an aggregator is drained for a store failure, even if its drain has another cause too.
     pub(crate) fn cannot_store(&self, aggregator: &Name) -> bool {
         self.store_failures.contains_key(aggregator)
     }
 
-    pub(crate) fn is_too_slow(&self, aggregator: &Name) -> bool {
-        self.store_failures.get(aggregator).is_some_and(|drain| drain.failure == StoreFailure::TooSlow)
+    pub(crate) fn store_failure(&self, aggregator: &Name) -> Option<StoreFailure> {
+        Some(self.store_failures.get(aggregator)?.failure)
     }
 
     /// Returns the drain that `maestro_ctrl drain` has set on a daemon, even if the configuration drains it too.

@@ -243,7 +243,12 @@ fn newest_fetch_time(copy: &SetCopy, schedules: &[Ticks], now: Now) -> Option<Wa
 }
 
 /// Returns when a group fetches a set, followed by the same for each downstream level.
-fn fetch_schedules(state: &ClusterState, group: &Name, set: SetIdentity<'_>, sampled: Option<Duration>) -> Vec<Ticks> {
+pub(crate) fn fetch_schedules(
+    state: &ClusterState,
+    group: &Name,
+    set: SetIdentity<'_>,
+    sampled: Option<Duration>,
+) -> Vec<Ticks> {
     let levels = successors(Some(group), |group| state.downstream_groups(group).next());
     // The limit ends the iteration if groups collect from each other in a cycle.
     let levels = levels.take(state.site.cluster.groups.len());

@@ -8,12 +8,12 @@
 //! | [`takeover_arrival`] | Watches for the first samples on the last level |
 //! | [`replaced`] | Tracks the failed aggregators from which the next level must disconnect |
 //! | [`store_failover`] | Drains aggregators that cannot store |
-//! | [`slow_stores`] | Decides for how long a store that cannot keep up is drained |
+//! | [`rests`] | Decides for how long a store is drained whose recovery only a trial can show |
 
 pub(super) mod failovers;
 pub(super) mod last_delivery;
 pub(super) mod patience;
 pub(super) mod replaced;
-mod slow_stores;
+mod rests;
 pub(super) mod store_failover;
 pub(super) mod takeover_arrival;

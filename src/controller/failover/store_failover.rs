@@ -1,15 +1,16 @@
 //! Finds aggregators that cannot store while another aggregator of their group can.
 //!
 //! An aggregator cannot store if its disk is full, if it rejects what a storage policy needs, or if a policy is not
-//! running or refuses the current metrics. A store that is too slow counts as well.
+//! running or refuses the current metrics. A store that is too slow, or writes almost nothing, counts as well.
 //! Such an aggregator is drained ([`crate::controller::facts::drains`]), and gets its producers back automatically.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::slow_stores::SlowStores;
+use super::rests::{REST, Rests};
 use crate::config::model::AggregatorGroup;
 use crate::controller::cluster::views::DaemonViews;
+use crate::controller::data_health::arrival_monitor::Writing;
 use crate::controller::facts::drains::{DrainCause, StoreFailure};
 use crate::controller::facts::refusing_policies::REFUSAL_GRACE;
 use crate::controller::facts::view::DaemonView;
@@ -22,16 +23,11 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 #[derive(Debug, Default)]
 pub(crate) struct StoreFailover {
     last_check_at: MonoTime,
-    full_disks: NameSet,
-    slow_stores: SlowStores,
+    slow_stores: Rests,
+    unwriting_stores: Rests,
 }
 
 impl StoreFailover {
-    /// Replaces the set of aggregators whose disks are full.
-    pub(crate) fn on_full_disks(&mut self, aggregators: NameSet) {
-        self.full_disks = aggregators;
-    }
-
     /// Records that a daemon has failed by its silence. A slow store does that, and its stop can still be in time by
     /// chance.
     pub(crate) fn on_silent_failure(&mut self, state: &ClusterState, daemon: &Name, now: MonoTime) {
@@ -51,16 +47,13 @@ impl StoreFailover {
         }
     }
 
-    /// Ends the rest of a slow store. It stays drained if it has another fault.
+    /// Ends the rest of a store. It stays drained if it has another fault.
     pub(crate) fn on_undrained(&mut self, state: &ClusterState, store: &Name, now: MonoTime) {
         if state.drains.cannot_store(store) {
             self.slow_stores.end_rest(store, now);
+            self.unwriting_stores.end_rest(store, now);
             self.last_check_at = MonoTime::ORIGIN;
         }
-    }
-
-    pub(crate) fn retain(&mut self, state: &ClusterState) {
-        self.full_disks.retain(|aggregator| state.is_aggregator(aggregator));
     }
 
     /// Returns all aggregators that should be drained, or `None` if no check is due. `skipping` are the aggregators
@@ -70,6 +63,7 @@ impl StoreFailover {
         &mut self,
         state: &ClusterState,
         skipping: impl Iterator<Item = &'n Name>,
+        writing_of: impl Fn(&Name) -> Option<Writing>,
         now: Now,
     ) -> Option<BTreeMap<Name, StoreFailure>> {
         if now.mono < self.last_check_at + CHECK_INTERVAL {
@@ -97,7 +91,14 @@ impl StoreFailover {
                 !to_drain.contains_key(*name)
                     && state.drains.of(name).is_none_or(|drain| drain.cause == DrainCause::StoreFailure)
             };
-            let able: Vec<&Name> = members.into_keys().filter(is_able).collect();
+            let mut able: Vec<&Name> = members.into_keys().filter(is_able).collect();
+            for store in able.iter().filter(|store| has_writing_substitute(store, &able, &writing_of, now.mono)) {
+                self.unwriting_stores.begin_rest(store, now.mono);
+            }
+            for store in self.unwriting_stores.resting(&group.aggregators, &able, &BTreeSet::new(), now.mono) {
+                to_drain.entry(store.clone()).or_insert(StoreFailure::WritesNothing);
+                able.retain(|other| *other != store);
+            }
             for store in self.slow_stores.resting(&group.aggregators, &able, &skipping, now.mono) {
                 to_drain.entry(store.clone()).or_insert(StoreFailure::TooSlow);
             }
@@ -107,7 +108,7 @@ impl StoreFailover {
 
     /// Returns the storage policies for which an aggregator stores nothing, whatever the metrics.
     fn broken_policies(&self, state: &ClusterState, group: &AggregatorGroup, aggregator: &Name, now: Now) -> NameSet {
-        if self.full_disks.contains(aggregator) {
+        if state.full_disks.contains(aggregator) {
             return group.stores.keys().cloned().collect();
         }
         let idle = state.daemons.up(aggregator).into_iter().flat_map(|view| &view.idle_policies);
@@ -120,6 +121,23 @@ impl StoreFailover {
         }
         broken
     }
+}
+
+/// Returns whether a store writes almost nothing, and another has had no such fault in the same time. Members that share
+/// a full disk thus keep their producers.
+fn has_writing_substitute(
+    store: &Name,
+    able: &[&Name],
+    writing_of: impl Fn(&Name) -> Option<Writing>,
+    now: MonoTime,
+) -> bool {
+    let Some(Writing::Fails { since: window_start }) = writing_of(store) else { return false };
+    able.iter().any(|other| match writing_of(other) {
+        None => true,
+        Some(Writing::NoFaultSince(time)) => time <= window_start,
+        Some(Writing::Fails { .. }) => false,
+        Some(Writing::Untried { since }) => now >= since + REST.max,
+    })
 }
 
 /// The storage policies for which an aggregator stores nothing.
@@ -172,16 +190,19 @@ mod tests {
         group.stores.insert(name("meminfo"), StoragePolicy::default());
         let mut failover = StoreFailover::default();
 
-        failover.on_full_disks([name("a-1")].into_iter().collect());
-        assert_eq!(failover.poll(&state, [].iter(), at(10)), Some([(name("a-1"), StoreFailure::Broken)].into()));
-        failover.on_full_disks([name("a-1"), name("a-2")].into_iter().collect());
-        assert_eq!(failover.poll(&state, [].iter(), at(14)), None, "no check is due");
-        assert_eq!(failover.poll(&state, [].iter(), at(15)), Some(BTreeMap::new()));
+        state.full_disks = [name("a-1")].into_iter().collect();
+        assert_eq!(
+            failover.poll(&state, [].iter(), |_| None, at(10)),
+            Some([(name("a-1"), StoreFailure::Broken)].into())
+        );
+        state.full_disks = [name("a-1"), name("a-2")].into_iter().collect();
+        assert_eq!(failover.poll(&state, [].iter(), |_| None, at(14)), None, "no check is due");
+        assert_eq!(failover.poll(&state, [].iter(), |_| None, at(15)), Some(BTreeMap::new()));
 
-        failover.on_full_disks([name("a-1")].into_iter().collect());
+        state.full_disks = [name("a-1")].into_iter().collect();
         bring_down(&mut state, "a-2", DownReason::Silent(String::from("test").into()), 16);
         assert_eq!(
-            failover.poll(&state, [].iter(), at(20)),
+            failover.poll(&state, [].iter(), |_| None, at(20)),
             Some(BTreeMap::new()),
             "an aggregator that is down cannot store either"
         );

@@ -8,7 +8,7 @@ use super::state::{Cause, Moves};
 use super::{GroupPlanner, balancer, blockers, overdue_stops, uncollected};
 use crate::config::model::Exemption;
 use crate::controller::facts::contact::{Health, Suspect};
-use crate::controller::facts::drains::DrainCause;
+use crate::controller::facts::drains::{DrainCause, StoreFailure};
 use crate::controller::facts::subscriptions;
 use crate::controller::facts::view::{CollectionState, DaemonView};
 use crate::controller::group::plan::PlanContext;
@@ -19,7 +19,7 @@ use crate::report::Moving;
 use crate::report::catalog::collection::CollectionObstacle;
 use crate::report::severity::GRACE_PERIOD;
 use crate::report::status::{
-    AgeBucket, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, UncollectedReason,
+    AgeBucket, Aggregator, DaemonState, Drained, Group, Newest, Sick, Uncollected, UncollectedReason,
 };
 use crate::util::time::{micros, millis};
 use crate::util::{Name, NameSet, Now};
@@ -54,6 +54,7 @@ impl GroupPlanner {
             collected_twice: self.collected_twice(context),
             unstopped: overdue_stops::unstopped(&self.state, context),
             slow_stores: self.slow_stores(context),
+            sick: Sick::default(),
             ages: self.producers_by_age(context),
             stores: context.group.stores.keys().cloned().collect(),
             stores_unseen: !context.group.stores.is_empty(),
@@ -148,11 +149,13 @@ impl GroupPlanner {
             Some(terms) if drain.cause == DrainCause::Command => terms.clone(),
             _ => Exemption { since_ms: drain.since.map(|since| since.as_millis()), ..Exemption::default() },
         };
+        let failure = context.drains.store_failure(aggregator).filter(|_| drain.cause == DrainCause::StoreFailure);
         Some(Drained {
             terms,
             is_configured: matches!(drain.cause, DrainCause::Configuration | DrainCause::Removal),
             is_unable: drain.cause == DrainCause::StoreFailure,
-            is_too_slow: drain.cause == DrainCause::StoreFailure && context.drains.is_too_slow(aggregator),
+            is_too_slow: failure == Some(StoreFailure::TooSlow),
+            wrote_nothing: failure == Some(StoreFailure::WritesNothing),
             left: self.state.remaining_on(aggregator),
             waits_for: self.state.holds.on(aggregator),
         })

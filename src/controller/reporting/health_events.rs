@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use super::restart_loss;
 use crate::agent::FailureKind;
 use crate::controller::daemon::HealthChange;
 use crate::controller::facts::finding::Finding;
@@ -98,8 +99,10 @@ fn sampler_event(state: &ClusterState, sampler: Name, change: HealthChange) -> C
             SamplerWentDown { sampler, reason, is_local_fault: kind.is_local_fault(), is_drained }.into()
         }
         HealthChange::Returned => SamplerReturned { sampler }.into(),
-        HealthChange::Restarted => {
-            SamplerRestarted { reconfiguration: reconfiguration(state, &sampler), sampler }.into()
+        HealthChange::Restarted { outage } => {
+            let unsampled_ms = outage.map_or_default(|outage| restart_loss::unsampled_ms(state, &sampler, outage));
+            let event = SamplerRestarted { reconfiguration: reconfiguration(state, &sampler), sampler };
+            ClusterEvent { unsampled_ms, ..event.into() }
         }
     }
 }
@@ -108,15 +111,15 @@ fn sampler_event(state: &ClusterState, sampler: Name, change: HealthChange) -> C
 fn aggregator_event(state: &ClusterState, aggregator: Name, change: HealthChange) -> Option<ClusterEvent> {
     let is_planned = is_reported_by_planner(state, &aggregator);
     let event = match change {
-        HealthChange::Restarted if is_planned && state.drains.is_paused(&aggregator) => {
+        HealthChange::Restarted { .. } if is_planned && state.drains.is_paused(&aggregator) => {
             PausedAggregatorRestarted { aggregator }.into()
         }
-        HealthChange::Down(..) | HealthChange::Returned | HealthChange::Restarted if is_planned => return None,
+        HealthChange::Down(..) | HealthChange::Returned | HealthChange::Restarted { .. } if is_planned => return None,
         HealthChange::Down(reason, kind) | HealthChange::Rejecting(reason, kind) => {
             AggregatorUnreachable { aggregator, reason, is_local_fault: kind.is_local_fault() }.into()
         }
         HealthChange::Returned => AggregatorReachable { aggregator }.into(),
-        HealthChange::Restarted => {
+        HealthChange::Restarted { .. } => {
             AggregatorRestarted { reconfiguration: reconfiguration(state, &aggregator), aggregator }.into()
         }
     };
@@ -167,7 +170,7 @@ mod tests {
     #[test]
     fn health_of_a_planned_aggregator_is_left_to_its_planner() {
         let state = collecting();
-        for change in [down(), HealthChange::Returned, HealthChange::Restarted] {
+        for change in [down(), HealthChange::Returned, HealthChange::Restarted { outage: None }] {
             assert_eq!(reported(&state, "a-1", change), None);
         }
         let rejecting =
@@ -182,7 +185,7 @@ mod tests {
         for (daemon, code) in [("s-1", "SAMPLER_DOWN"), ("a-1", "AGGREGATOR_DOWN")] {
             let start = reported(&state, daemon, down()).unwrap();
             assert_eq!((start.code.as_str(), start.is_warning, start.is_resolved), (code, true, false));
-            for change in [HealthChange::Returned, HealthChange::Restarted] {
+            for change in [HealthChange::Returned, HealthChange::Restarted { outage: None }] {
                 let end = reported(&state, daemon, change).unwrap();
                 assert_eq!((end.code.as_str(), end.is_warning, end.is_resolved), (code, false, true));
             }
@@ -195,10 +198,10 @@ mod tests {
         let paused = ["s-1", "a-1"].map(|daemon| (name(daemon), Exemption::default())).into();
         state.drains.set_commanded(Exemptions { paused, ..Exemptions::default() });
         for (sampler, expected) in [("s-1", Reconfiguration::AfterPause), ("s-2", Reconfiguration::Immediate)] {
-            let event = reported(&state, sampler, HealthChange::Restarted).unwrap();
+            let event = reported(&state, sampler, HealthChange::Restarted { outage: None }).unwrap();
             assert_eq!(event.details.get::<SamplerRestarted>().unwrap().reconfiguration, expected);
         }
-        let event = reported(&state, "a-1", HealthChange::Restarted).unwrap();
+        let event = reported(&state, "a-1", HealthChange::Restarted { outage: None }).unwrap();
         assert!(event.details.get::<PausedAggregatorRestarted>().is_some());
     }
 }

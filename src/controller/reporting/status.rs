@@ -12,7 +12,9 @@ use crate::controller::state::ClusterState;
 use crate::ldmsd::{LdmsVersion, Standing};
 use crate::report::StatusReason;
 use crate::report::TOGETHER_MS;
-use crate::report::status::{self, Down, Group, Refusal, Rollout, RunningVersion, Samplers, Status, VersionCaveat};
+use crate::report::status::{
+    self, Down, Group, Refusal, Restarts, Rollout, RunningVersion, Samplers, Status, VersionCaveat,
+};
 use crate::util::{NameSet, Now};
 
 pub(crate) fn status(state: &ClusterState, configuration: &Configuration, inputs: PlanInputs<'_>, now: Now) -> Status {
@@ -32,6 +34,7 @@ pub(crate) fn status(state: &ClusterState, configuration: &Configuration, inputs
         groups: groups(state, inputs, now),
         samplers: samplers(state),
         versions: versions(state),
+        restarts: restarts(state, now.wall.as_millis()),
         refusals: Refusal::merge(&refusals),
         ..Status::default()
     }
@@ -48,6 +51,17 @@ fn groups(state: &ClusterState, inputs: PlanInputs<'_>, now: Now) -> Vec<Group> 
             Some(planner.status(context, &state.planners))
         })
         .collect()
+}
+
+fn restarts(state: &ClusterState, now_ms: u64) -> Vec<Restarts> {
+    let mut alike: BTreeMap<(u32, Option<u64>), NameSet> = BTreeMap::new();
+    for (name, series) in state.daemons.iter().filter_map(|(name, daemon)| Some((name, daemon.restarts()?))) {
+        let since_ms = series.repeated_since_ms(now_ms).filter(|_| !state.drains.is_in_maintenance(name));
+        let since_ms = since_ms.map(|time| time - time % TOGETHER_MS);
+        alike.entry((series.count(now_ms), since_ms)).or_default().insert(name.clone());
+    }
+    let current = alike.into_iter().filter(|((count, _), _)| *count > 0);
+    current.map(|((count, repeated_since_ms), daemons)| Restarts { count, repeated_since_ms, daemons }).collect()
 }
 
 fn versions(state: &ClusterState) -> Vec<RunningVersion> {

@@ -184,6 +184,9 @@ impl Controller {
             Inquiry::LookUp { set } => self
                 .actions
                 .push(Action::Send { daemon: aggregator, message: Message::LookUp { set: set.to_string() } }),
+            Inquiry::ReadWritten { set } => {
+                self.actions.push(Action::Send { daemon: aggregator, message: Message::ReadWritten { set } });
+            }
             Inquiry::PollPolicies => {
                 reconciler.request_policy_poll();
                 self.scheduler.reconcile_by(&aggregator, now.mono, "a storage policy has its first metric set");

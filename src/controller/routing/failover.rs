@@ -222,7 +222,8 @@ impl Controller {
     /// Drains the aggregators that cannot store, and ends the drains of those that have recovered.
     pub(crate) fn poll_store_failover(&mut self, now: Now) {
         let skipping = self.arrival_monitor.skipping_aggregators();
-        let Some(failing) = self.store_failover.poll(&self.state, skipping, now) else { return };
+        let writing_of = |store: &Name| self.arrival_monitor.writing_of(store);
+        let Some(failing) = self.store_failover.poll(&self.state, skipping, writing_of, now) else { return };
         for aggregator in self.state.drains.set_store_failures(failing, now.wall) {
             self.scheduler.plan_group_now(&self.state, &aggregator, "cannot store, or can store again", now.mono);
         }

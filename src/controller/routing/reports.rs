@@ -51,6 +51,7 @@ impl Controller {
                 self.arrival_monitor.on_metrics_read(list, now.mono);
                 self.queue_stores(now);
             }
+            Report::Written(bytes) => self.arrival_monitor.on_written_read(&self.state, daemon, bytes, now.mono),
             Report::Counts(counts) => self.on_messages_counted(daemon, &counts),
             Report::Silence(silence) => self.on_responsiveness_changed(daemon, silence, now),
             Report::Unreadable { outcomes, cause } => self.on_unreadable(daemon, outcomes, *cause, now),
@@ -97,6 +98,9 @@ impl Controller {
         let down_since = if was_down { reconciler.view().since.map(|since| now.wall_at(since)) } else { None };
         // This includes an outage that only the checkpoint shows.
         let had_outage = reconciler.view().outage.is_some();
+        if has_restarted && !self.state.drains.is_in_maintenance(daemon) {
+            reconciler.count_restart(now);
+        }
         let has_moved = reconciler.update_addresses(addresses, now);
         let outcome = reconciler.on_up(session, observed, &self.state.site, now);
 

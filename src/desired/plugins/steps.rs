@@ -9,7 +9,7 @@ use crate::util::Name;
 /// EEXIST: the plugin instance already exists.
 pub(super) const LOADED: &[i32] = &[17];
 /// The responses of a plugin that has a configuration already. (17 means that another instance has a set of the same name.)
-pub(super) const CONFIGURED: &[i32] = &[16, 22, EALREADY];
+pub(crate) const CONFIGURED: &[i32] = &[16, 22, EALREADY];
 /// The plugin is already running. The development branch then refuses a `config` in the same way.
 pub(super) const RUNNING: &[i32] = &[16];
 /// The plugin is not running, which counts as success for `stop`.
@@ -17,7 +17,7 @@ const NOT_RUNNING: &[i32] = &[22];
 /// The response of a few samplers to a second `config`.
 const EALREADY: i32 = 114;
 
-pub(super) fn load_and_start(name: &Name, wanted: &PluginWanted) -> Vec<Step> {
+pub(crate) fn load_and_start(name: &Name, wanted: &PluginWanted) -> Vec<Step> {
     let mut steps = vec![Step::accepting(load(name, wanted), LOADED)];
     steps.extend(configure(name, wanted, CONFIGURED));
     steps.extend(wanted.schedule.as_ref().map(|schedule| start(name, schedule)));
@@ -29,7 +29,7 @@ pub(super) fn load(name: &Name, wanted: &PluginWanted) -> Command {
 }
 
 /// Returns the `config` steps of a plugin. `accept` has the responses which mean that it is configured already.
-pub(super) fn configure(name: &Name, wanted: &PluginWanted, accept: &'static [i32]) -> impl Iterator<Item = Step> {
+pub(crate) fn configure(name: &Name, wanted: &PluginWanted, accept: &'static [i32]) -> impl Iterator<Item = Step> {
     wanted.configs.iter().map(move |options| {
         let options = with_default_id(options, wanted.default_id);
         let command = Command::new(Verb::Config).with(Attribute::Name, name).with(Attribute::String, options);
@@ -37,7 +37,7 @@ pub(super) fn configure(name: &Name, wanted: &PluginWanted, accept: &'static [i3
     })
 }
 
-pub(super) fn start(name: &Name, schedule: &Schedule) -> Step {
+pub(crate) fn start(name: &Name, schedule: &Schedule) -> Step {
     let command = Command::new(Verb::Start)
         .with(Attribute::Name, name)
         .with(Attribute::Interval, &schedule.interval)
@@ -55,7 +55,7 @@ pub(super) fn stop(name: &Name) -> Step {
 }
 
 /// Returns the steps that unload a plugin. Only a plugin that maestro has started needs a `stop`.
-pub(super) fn unload(name: &Name, is_started: bool) -> impl Iterator<Item = Step> {
+pub(crate) fn unload(name: &Name, is_started: bool) -> impl Iterator<Item = Step> {
     let term = Command::new(Verb::Term).with(Attribute::Name, name);
     is_started.then(|| stop(name)).into_iter().chain([term.into()])
 }

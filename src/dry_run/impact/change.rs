@@ -309,7 +309,7 @@ impl Consequence {
 
 impl Object {
     /// Returns `None` for subjects that are not reported as objects: producers have their own kinds of change, and the
-    /// log file and temporary updaters do not affect the data.
+    /// log file, temporary updaters and the write meter do not affect the data.
     pub(super) fn of(subject: &Subject) -> Option<Object> {
         let (kind, name) = match subject {
             Subject::Advertiser(name) => (ObjectKind::Advertiser, name.to_string()),
@@ -329,7 +329,8 @@ impl Object {
             | Subject::ProducersStarted(_)
             | Subject::ProducerTimers(_)
             | Subject::ProducerStopped(_)
-            | Subject::Boost(_) => return None,
+            | Subject::Boost(_)
+            | Subject::WriteMeter => return None,
         };
         Some(Object { kind, name })
     }

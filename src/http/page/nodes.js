@@ -17,12 +17,13 @@ export const stateOf = (tone) => STATES[tone];
 
 /** Returns the node's problems, and the details of its drain or pause. */
 export function detailsOf(node, now_ms) {
-  const { out_of_service, paused, state, why, not_stored } = node;
+  const { out_of_service, paused, state, why, restarts, not_stored } = node;
   return [
     out_of_service && terms("drained", out_of_service, now_ms),
     paused && terms("paused", paused, now_ms),
     state.reason && (out_of_service ? `down: ${state.reason}` : state.reason),
     why,
+    restarts && (restarts === 1 ? "restarted once" : `restarted ${restarts} times`),
     not_stored?.length && `not stored: ${not_stored.join(", ")}`,
   ].filter(Boolean).join("\n");
 }

@@ -20,7 +20,7 @@ use super::service::check;
 use super::socket::{enable_quickack, reset_on_close};
 use crate::ldmsd::auth::AuthMethod;
 use crate::ldmsd::codec::Request;
-use crate::ldmsd::codec::lookup::{self, MetricList, Step};
+use crate::ldmsd::codec::lookup::{self, Step};
 use crate::ldmsd::session::{ClientSession, Event, Peer, SessionError};
 
 #[cfg(test)]
@@ -124,15 +124,15 @@ impl Connection {
         None
     }
 
-    /// Reads the metadata of a metric set. The connection must be new, because the session is bypassed.
-    pub(super) async fn look_up(mut self, set: &str) -> Option<MetricList> {
+    /// Reads the memory of a metric set. The connection must be new, because the session is bypassed.
+    pub(super) async fn look_up(mut self, set: &str) -> Option<Vec<u8>> {
         let mut step =
             Step::Send([&self.unsent[self.sent..], &self.session.take_output(), &lookup::request(set)].concat());
         loop {
             match step {
                 Step::Send(bytes) => self.stream.write_all(&bytes).await.ok()?,
                 Step::Wait => {}
-                Step::Done(list) => return Some(list),
+                Step::Done(memory) => return Some(memory),
             }
             let mut header = lookup::Header::default();
             self.stream.read_exact(&mut header).await.ok()?;

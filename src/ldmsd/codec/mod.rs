@@ -17,11 +17,12 @@ mod field;
 pub(crate) mod lookup;
 pub mod record;
 pub mod request;
+pub(crate) mod set_contents;
 pub mod transport;
 pub mod zap;
 
-pub use lookup::MetricList;
 pub use record::{Message, RecordAssembler, RecordError};
 pub use request::{EncodeError, Request, Response, WireAttribute};
+pub use set_contents::{Arrays, Counter, MetricList};
 pub use transport::{ConnectError, ConnectMessage, LdmsMessage, TransportError};
 pub use zap::{Frame, FrameBody, FrameDecoder, ZapError};

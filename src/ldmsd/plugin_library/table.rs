@@ -119,7 +119,9 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin("darshan_stream_store", Consumer, &[Requires(&["path"]), ToleratesSecondConfig, Rename, ReadsStreams])
         .on(V4_4, &[Reload, UnloadNeedsUse]),
     plugin("dcgm_sampler", Periodic, &[Rename]).on(V4_4, &[Reload]),
-    plugin("dstat", Periodic, &[ToleratesSecondConfig, Reload, Rename, AcceptsOnly(DSTAT_OPTIONS)]),
+    // An unconfigured instance frees what the previous one has freed already.
+    plugin("dstat", Periodic, &[ToleratesSecondConfig, Reload, Rename, AcceptsOnly(DSTAT_OPTIONS)])
+        .on(SINCE_4_5, &[UnloadNeedsUse]),
     plugin("edac", Periodic, &[Reload, Rename]),
     plugin(
         "file_importer",

@@ -17,6 +17,9 @@ pub(super) const SILENT_STORE_ADVICE: &str =
 
 const AUTH_ADVICE: &str = "The endpoint's `auth` must name the method of ldmsd's `-a`, as in `auth: munge`.";
 
+const RESTARTING: &str = "{are} restarting repeatedly";
+const NO_LONGER_RESTARTING: &str = "{are} no longer restarting";
+
 /// A service on maestro's own host that its connections need.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LocalService {
@@ -87,6 +90,10 @@ impl Failover {
 
 fn count_daemons(cases: &Cases) -> usize {
     cases.iter().map(|(_, names)| names.len()).sum()
+}
+
+fn describe_restarts(daemons: &Cases, most: u32) -> String {
+    format!("{} restarted {most} times.", plural(count_daemons(daemons), "The ldmsd has", "The worst ldmsd has"))
 }
 
 fn aggregators_of(group: &Name, state: &str, end: &str) -> MessageTemplate {
@@ -221,6 +228,19 @@ conditions! {
             .object(format!("{group} slow"))
     }
 
+    /// maestro has drained stores that wrote almost nothing. An idle store does not show that, so no other condition remains.
+    AGGREGATOR_CANNOT_STORE = UnwritingStoreDrained { group: Name, aggregators: Cases, now_ms: u64 } => {
+        let its = plural(count_daemons(aggregators), "its", "their");
+        let phrase = aggregators_of(group, "{are} drained for writing almost nothing", "{are} no longer drained for writing almost nothing");
+        Condition::per_daemon(Impact::Risk, phrase, aggregators, *now_ms)
+            .advice(format!(
+                "The rest of the group takes {its} producers. Check {its} disks, quotas and ldmsd logs. maestro tries again \
+                 after 10 minutes to 4 hours, and at once after `undrain`."
+            ))
+            .in_group(group)
+            .object(format!("{group} unwritten"))
+    }
+
     /// An operator or the configuration has drained aggregators.
     AGGREGATOR_DRAINED = AggregatorDrained {
         group: Name,
@@ -247,7 +267,7 @@ conditions! {
     SAMPLER_DOWN = SamplerDown {
         samplers: Cases,
         reason: StatusReason,
-        /// Whether a group lacks more than its tolerated share of producers.
+        /// Whether more than a tenth of the producers of a group are down or have another fault of their own.
         is_widespread: bool,
         now_ms: u64,
     } => {
@@ -260,6 +280,51 @@ conditions! {
         let advice = if reason.has_other_auth { AUTH_ADVICE } else { advice };
         Condition::per_daemon(impact, MessageTemplate::new("sampler", "{are} down", "{are} up again"), samplers, *now_ms)
             .advice(format!("{}. {advice}", capitalize(&reason.phrase)))
+    }
+
+    /// Samplers have restarted several times within a few minutes.
+    SAMPLER_KEEPS_RESTARTING = SamplerKeepsRestarting {
+        samplers: Cases,
+        /// The highest count of restarts among them.
+        restarts: u32,
+        /// As for [`SamplerDown`].
+        is_widespread: bool,
+        now_ms: u64,
+    } => {
+        let impact = if *is_widespread { Impact::Loss } else { Impact::Risk };
+        let phrase = MessageTemplate::new("sampler", RESTARTING, NO_LONGER_RESTARTING);
+        Condition::per_daemon(impact, phrase, samplers, *now_ms).losing_samples().advice(format!(
+            "{} Each restart can lose samples. Check the ldmsd log and the journal for a plugin that crashes, or a \
+             memory limit.",
+            describe_restarts(samplers, *restarts)
+        ))
+    }
+
+    /// Aggregators of one group have restarted several times within a few minutes.
+    AGGREGATOR_KEEPS_RESTARTING = AggregatorKeepsRestarting {
+        group: Name,
+        aggregators: Cases,
+        /// The highest count of restarts among them.
+        restarts: u32,
+        /// Whether the group has storage policies.
+        stores: bool,
+        /// Whether the group has a working member that does not keep restarting.
+        has_substitute: bool,
+        now_ms: u64,
+    } => {
+        let impact = if *has_substitute { Impact::Risk } else { Impact::Loss };
+        let cause = if *stores {
+            "Check for a full disk, on which SOS and CSV with a decomposition abort the ldmsd. Then check"
+        } else {
+            "Check"
+        };
+        Condition::per_daemon(impact, aggregators_of(group, RESTARTING, NO_LONGER_RESTARTING), aggregators, *now_ms)
+            .advice(format!(
+                "{} Each restart can lose samples. {cause} the ldmsd log and the journal for a crash, or a memory limit.",
+                describe_restarts(aggregators, *restarts)
+            ))
+            .in_group(group)
+            .object(group)
     }
 
     /// A fault on maestro's own host has kept it from connecting to daemons since it started.

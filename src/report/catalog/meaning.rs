@@ -83,6 +83,8 @@ pub(crate) enum Alarm {
     Pending,
     /// Nodes are missing. The status tolerates a share of them, and a load excuses those that are merely off.
     Absence,
+    /// Samplers respond, but have a fault. The status tolerates a share of them.
+    Sickness,
     /// It is not notified, because it is planned, or is about the notifier.
     Unnotified,
     /// It fails no load, because it loses no row, and a rollback would not end it.
@@ -116,6 +118,10 @@ impl Affects {
             Producers | Carried | CarriedAtTimes | Store | Disk => true,
             Named | Unrouted | EachNode | Sampling | Sampler | CarriedByObject | NewConfig => false,
         }
+    }
+
+    pub(crate) fn is_fault_of_sampler(self) -> bool {
+        matches!(self, Affects::Sampler | Affects::Sampling)
     }
 
     /// Returns whether the condition repeats what the groups say about their producers.

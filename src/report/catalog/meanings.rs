@@ -51,6 +51,8 @@ meanings! {
         AGGREGATOR_CANNOT_STORE:        Named,           Periodic,   Own,           Unexpected, Ordinary;
         AGGREGATOR_DRAINED:             Named,           Periodic,   Own,           Unexpected, Ordinary;
         SAMPLER_DOWN:                   Sampler,         Connection, Own,           Expected,   Absence;
+        SAMPLER_KEEPS_RESTARTING:       Sampler,         Periodic,   Own,           Unexpected, Sickness;
+        AGGREGATOR_KEEPS_RESTARTING:    Producers,       Periodic,   Own,           Unexpected, Ordinary;
         LOCAL_FAILURE:                  Named,           Attempt,    Own,           Unexpected, Ordinary;
         SAMPLER_DRAINED:                Sampler,         Periodic,   Own,           Expected,   Ordinary;
         DAEMON_PAUSED:                  Named,           Periodic,   Own,           Unexpected, Ordinary;
@@ -118,9 +120,9 @@ meanings! {
         // plugins.rs
         NO_PLUGINS:                     EachNode,        Periodic,   Own,           Expected,   Ordinary;
         SAMPLERS_NOT_LISTED:            EachNode,        Periodic,   Own,           Unexpected, Ordinary;
-        PLUGIN_STOPPED:                 Sampling,        Periodic,   Own,           Unexpected, Ordinary;
-        PLUGIN_HUNG:                    Sampling,        Periodic,   Own,           Unexpected, Ordinary;
-        PLUGIN_BLOCKED:                 Sampling,        Periodic,   Own,           Unexpected, Ordinary;
+        PLUGIN_STOPPED:                 Sampling,        Periodic,   Own,           Unexpected, Sickness;
+        PLUGIN_HUNG:                    Sampling,        Periodic,   Own,           Unexpected, Sickness;
+        PLUGIN_BLOCKED:                 Sampling,        Periodic,   Own,           Unexpected, Sickness;
         PLUGIN_TOO_SLOW:                EachNode,        Periodic,   Own,           Unexpected, Ordinary;
         PLUGIN_NO_SAMPLES:              Sampling,        Periodic,   Own,           Unexpected, Ordinary;
         PLUGIN_IDLE:                    EachNode,        Periodic,   Own,           Expected,   Ordinary;
@@ -128,6 +130,7 @@ meanings! {
         // storage.rs
         STORE_STALLED:                  Named,           Periodic,   Own,           Unexpected, Ordinary;
         STORE_NOT_WRITING:              Named,           Periodic,   Storage,       Unexpected, Ordinary;
+        ROWS_NOT_WRITTEN:               Named,           Periodic,   Own,           Unexpected, Ordinary;
         STORE_LOCKED:                   Carried,         Periodic,   Own,           Unexpected, Ordinary;
         STORE_NOT_SENDING:              Named,           Periodic,   Storage,       Unexpected, Ordinary;
         STORE_CHANGE_BLOCKED:           Carried,         Periodic,   Own,           Unexpected, Ordinary;

@@ -126,6 +126,18 @@ conditions! {
         })
     }
 
+    /// An aggregator receives samples for CSV files, but its ldmsd writes almost nothing.
+    ROWS_NOT_WRITTEN = RowsNotWritten { site: StoreSite, sets: AffectedSets } => {
+        let aggregator = &site.aggregator;
+        let what = format!("{aggregator} receives samples but writes almost nothing");
+        // The condition also ends with a drain or a restart, which prove no recovery.
+        let resolution = format!("{aggregator} is no longer seen to lose its CSV rows");
+        Condition { what, resolution, ..site.not_storing(sets) }.advice(format!(
+            "Its CSV rows with {} are being lost. Check its disk, its quota and its ldmsd log.",
+            sets.data()
+        ))
+    }
+
     /// An aggregator has stopped responding soon after it began to write to a SOS container.
     STORE_LOCKED = StoreLocked { aggregators: NameSet } => {
         let places = list(aggregators);

@@ -7,14 +7,31 @@ use super::journal::Journal;
 use super::record::{Entry, lines_about};
 use crate::config::model::{Cluster, Relations, Routes};
 use crate::report::ClusterEvent;
-use crate::report::catalog::daemons::AggregatorDown;
+use crate::report::catalog::daemons::{AggregatorDown, SamplerDown};
 use crate::report::catalog::events::failover::FailoverComplete;
-use crate::report::{Extent, Lack};
+use crate::report::{Code, Extent, Lack};
 use crate::util::{Name, NameSet};
 
+/// The nodes of each gap, by its start, its end and its extent.
+type Gaps = BTreeMap<(u64, u64, Extent), NameSet>;
+
 impl Journal {
-    /// Takes in an event that was reported at `at_ms`.
-    pub fn add_loss(&mut self, at_ms: u64, event: &ClusterEvent, cluster: &Cluster, relations: &Relations) {
+    /// Takes in events, each with the time at which it was reported.
+    pub fn add_losses(&mut self, events: &[(u64, ClusterEvent)], cluster: &Cluster, relations: &Relations) {
+        // Thousands of nodes may restart together, and then lose the same samples.
+        let mut restarts = Gaps::new();
+        for (at_ms, event) in events {
+            self.add_loss(*at_ms, event, cluster, relations);
+            for gap in unsampled_periods(event) {
+                restarts.entry(gap).or_default().extend(event.daemons.iter().cloned());
+            }
+        }
+        if let Some((at_ms, _)) = events.last() {
+            self.add_gaps(*at_ms, restarts, &SamplerDown::CODE);
+        }
+    }
+
+    pub(super) fn add_loss(&mut self, at_ms: u64, event: &ClusterEvent, cluster: &Cluster, relations: &Relations) {
         if event.is_loss_unknown {
             self.add(at_ms, [Entry::Uncounted { at_ms }.line()]);
         }
@@ -33,7 +50,7 @@ impl Journal {
             let has_all_sets = if sets == 0 { !event.is_resolved } else { lost_sets >= sets };
             has_all_sets && !group.is_some_and(|group| routes.has_store_beside(sampler, group))
         };
-        let mut alike: BTreeMap<_, NameSet> = BTreeMap::new();
+        let mut alike = Gaps::new();
         for sampler in &gap.samplers {
             let key = match gap.each.get(sampler) {
                 Some(own) if has_lost_all(sampler, own.sets) => (own.from_ms, own.until_ms, Extent::NoData),
@@ -42,9 +59,22 @@ impl Journal {
             };
             alike.entry(key).or_default().insert(sampler.clone());
         }
-        for ((from_ms, until_ms, extent), nodes) in alike {
+        self.add_gaps(at_ms, alike, code);
+    }
+
+    fn add_gaps(&mut self, at_ms: u64, gaps: Gaps, code: &Code) {
+        for ((from_ms, until_ms, extent), nodes) in gaps {
             let lack = Lack { extent, code: code.clone() };
             self.add(at_ms, lines_about(&nodes, |nodes| Entry::Gap { from_ms, until_ms, lack: lack.clone(), nodes }));
         }
     }
+}
+
+/// Returns the gaps of a sampler's restart. It has no data while all its plugins lack their samples.
+fn unsampled_periods(event: &ClusterEvent) -> Vec<(u64, u64, Extent)> {
+    let periods = event.unsampled_ms.iter().cloned();
+    let common = periods.clone().reduce(|one, other| one.start.max(other.start)..one.end.min(other.end));
+    let partial = periods.filter(|period| Some(period) != common.as_ref()).map(|period| (period, Extent::Partial));
+    let all = partial.chain(common.clone().map(|period| (period, Extent::NoData)));
+    all.filter(|(period, _)| !period.is_empty()).map(|(period, extent)| (period.start, period.end, extent)).collect()
 }

@@ -83,7 +83,8 @@ pub(super) fn sentence(status: &Status, conditions: &[Condition], drained: &str)
         );
     }
     let losses = describe_losses(&downstream, &first, status.at_ms);
-    let sounds_well = losses.is_none() && missing.is_none() && status.leader().is_some();
+    let sounds_well =
+        losses.is_none() && missing.is_none() && status.leader().is_some() && status.restarting(|_| true).is_none();
     let collection = match (losses, missing) {
         (lost, None) => lost.unwrap_or_else(collected),
         (lost, Some(0)) => format!("{}, but samples are lost", lost.unwrap_or_else(collected)),
@@ -109,6 +110,8 @@ pub(super) fn sentence(status: &Status, conditions: &[Condition], drained: &str)
     };
     let down = status.aggregators().filter(|one| one.drained.is_none() && one.is_down()).count();
     let down = also(down, "aggregator", "down");
+    let restarting = status.restarting(|_| true).map_or(0, |(cases, _)| cases.iter().map(|(_, all)| all.len()).sum());
+    let restarting = also(restarting, "daemon", "restarting repeatedly");
     let refused = also(status.refusals.len(), "command", "refused");
     let drained = also(status.drained.iter().map(|one| one.daemons.len()).sum(), "sampler", drained);
     let leader = if status.leader().is_none() {
@@ -121,7 +124,7 @@ pub(super) fn sentence(status: &Status, conditions: &[Condition], drained: &str)
     let are_misdated = status.findings.iter().any(|condition| condition.is_misdated);
     let clocks = if are_misdated { ", with a wrong clock" } else { "" };
     let but = alarm.filter(|_| sounds_well).map_or_default(|alarm| format!(", but {}", describe_alarm(alarm)));
-    format!("{collection}{clocks}{down}{drained}{refused}{leader}{but}")
+    format!("{collection}{clocks}{down}{restarting}{drained}{refused}{leader}{but}")
 }
 
 /// Says what is lost, for a first line that has no other bad news.

@@ -9,10 +9,11 @@ use serde::{Deserialize, Serialize};
 use super::affecting::{beyond_unmanaged, may_store, on_the_way, only_member};
 use super::nodes::{describe_exemption, findings_for, producers_of};
 use super::text::since;
-use super::{DaemonState, Group, Node, Refusal, Status, Subscribed, UncollectedReason, nodes, rejection};
+use super::{DaemonState, Group, Node, Refusal, Status, Subscribed, UncollectedReason, nodes, rejection, restarts};
 use crate::config::model::{Cluster, Exemption, Passage, Plugin, Relations, Routes, UnknownNames, share_name};
 use crate::report::catalog::daemon_settings::CommandRejected;
 use crate::report::catalog::daemons::{ClusterPaused, DaemonPaused, SamplerDrained};
+use crate::report::catalog::meaning::Alarm;
 use crate::report::catalog::storage::StoragePolicyMatchesNothing;
 use crate::report::{Code, Condition, ConditionId, DerivedContainer, Severity};
 use crate::util::words::{NAMES_WIDTH, format_elapsed, pluralize, truncated_hostlist};
@@ -120,7 +121,10 @@ fn conditions_of(cluster: &Cluster, status: &Status, daemon: &Name, passage: &Pa
             condition.code == CommandRejected::CODE || findings.iter().any(|found| found.id() == condition.id());
         if is_affected && !is_listed {
             let advice = status.advice_for(cluster, condition, daemon);
-            conditions.push(DaemonCondition { advice, ..condition.into() });
+            // The fault of one sampler may be only a warning for the cluster.
+            let is_sick = condition.code.meaning().alarm == Alarm::Sickness;
+            let severity = if is_sick { Severity::Critical } else { condition.severity };
+            conditions.push(DaemonCondition { advice, severity, ..condition.into() });
         }
     }
     conditions.sort_by_key(|condition| condition.severity);
@@ -347,6 +351,7 @@ pub(crate) fn about(detail: &DaemonDetail, status: &Status) -> Vec<String> {
     for (code, state, exemption) in drain_and_pause(detail, status) {
         lines.push(format!("{} [{code}]", describe_exemption(state, exemption, status.at_ms)));
     }
+    lines.extend(status.restarts_of(&detail.daemon).map(|own| format!("{} recently", restarts::describe(own.count))));
     lines.extend(status.version_of(&detail.daemon).map(|version| format!("LDMS: {}", printable(version))));
     lines.extend(detail.newest_age_s.map(|age_s| format!("newest sample: {} ago", format_elapsed(age_s * 1_000))));
     if !detail.plugins.is_empty() {

@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::hold::Hold;
-use super::{Status, Subscribed};
+use super::{Sick, Status, Subscribed};
 use crate::config::model::Exemption;
 use crate::placement::Readiness;
 use crate::report::Moving;
@@ -61,6 +61,9 @@ pub struct Group {
     /// The storing aggregators that keep falling silent for longer than an interval.
     #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
     pub slow_stores: NameSet,
+    /// Set by [`Status::join`].
+    #[serde(default, skip_serializing_if = "Sick::is_empty")]
+    pub sick: Sick,
     /// The age of each producer's newest sample. Only used between instances: [`Status::join`] moves it to
     /// [`Status::ages`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -247,11 +250,21 @@ pub struct Drained {
     /// Whether the only cause of that is that the store could not keep up.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_too_slow: bool,
+    /// Whether the cause is that the store wrote almost nothing of its CSV rows.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub wrote_nothing: bool,
     /// The number of producers that remain to be handed over.
     pub left: usize,
     /// Why they have not been handed over yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<Hold>,
+}
+
+impl Drained {
+    /// Returns what a store did, if only a trial can end its drain.
+    pub(crate) fn rest_cause(&self) -> Option<&'static str> {
+        self.is_too_slow.then_some("was too slow").or(self.wrote_nothing.then_some("wrote almost nothing"))
+    }
 }
 
 /// Producers that are not collected.

@@ -58,6 +58,7 @@ impl Status {
         }
         self.attribute_uncollected_to_missing_leader();
         self.attribute_uncollected_to_failed_listeners(cluster);
+        self.mark_sick_samplers(cluster);
         self.awaiting_restart = self.daemons_awaiting_restart();
         self.assessment = Assessment::of(&self);
         self.add_addresses(cluster);
@@ -89,9 +90,11 @@ impl Status {
     /// Adds the status of another instance. While a daemon or group moves between instances, both may briefly report
     /// it.
     fn add(&mut self, other: Status) {
-        let Status { groups, samplers, versions, refusals, findings, gaps, configuration, rollout, .. } = other;
+        let Status { groups, samplers, versions, restarts, refusals, findings, gaps, configuration, rollout, .. } =
+            other;
         self.rollout.add(rollout);
         self.add_versions(versions);
+        self.restarts.extend(restarts);
         self.gaps = self.gaps.merged_with(&gaps);
         for group in groups {
             if self.groups.iter().all(|known| known.name != group.name) {

@@ -15,7 +15,9 @@ mod lacks;
 pub(crate) mod nodes;
 pub mod notifications;
 mod refusal;
+pub(crate) mod restarts;
 mod rollout;
+mod sick_samplers;
 mod status_log;
 mod subscriptions;
 pub mod text;
@@ -30,8 +32,10 @@ pub use hold::Hold;
 pub use join::PeerStatus;
 pub use lacks::lacks;
 pub use refusal::Refusal;
+pub use restarts::Restarts;
 pub use rollout::Rollout;
 use serde::{Deserialize, Serialize};
+pub use sick_samplers::Sick;
 pub use status_log::StatusLog;
 pub use subscriptions::{Arrivals, Subscribed, SubscriptionKind};
 pub use upgrades::{RunningVersion, VersionCaveat};
@@ -70,6 +74,9 @@ pub struct Status {
     pub samplers: Samplers,
     /// The LDMS versions of the daemons that are up.
     pub versions: Vec<RunningVersion>,
+    /// The daemons that have restarted in the last ten minutes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub restarts: Vec<Restarts>,
     /// The daemons on which a change takes effect only when they restart. Set by [`Status::join`].
     #[serde(with = "serde_hostlist")]
     pub awaiting_restart: NameSet,
@@ -296,30 +303,22 @@ impl Status {
 
     /// Returns whether all configured producers are being collected.
     pub fn is_complete(&self) -> bool {
-        self.is_complete_within(0)
+        !self.groups.is_empty() && self.groups.iter().all(|group| group.uncollected.is_empty())
     }
 
     /// Returns the overall result, which the most severe condition that is not harmless determines. In each group, up
-    /// to `tolerated_percent` of the producers may be missing because their daemons are down or unreachable.
+    /// to `tolerated_percent` of the producers may be down, unreachable or sick, and so may those that run each plugin.
     pub fn verdict(&self, tolerated_percent: u8) -> Verdict {
         self.with_exemptions_applied().verdict_of_conditions(tolerated_percent)
     }
 
     fn verdict_of_conditions(&self, tolerated_percent: u8) -> Verdict {
-        match conditions::worst(self, tolerated_percent > 0 && self.is_complete_within(tolerated_percent)) {
+        match conditions::worst(self, tolerated_percent) {
             // Either maestro started while etcd was unreachable, or the configuration has no aggregators.
             None if self.groups.is_empty() && !self.is_spare => Verdict::Warning,
             None => Verdict::Ok,
             Some(Severity::Critical) => Verdict::Critical,
             Some(_) => Verdict::Warning,
         }
-    }
-
-    fn is_complete_within(&self, tolerated_percent: u8) -> bool {
-        let is_tolerable = |group: &Group| {
-            group.uncollected.iter().all(|entry| entry.why.is_out_of_reach())
-                && 100 * group.count_uncollected(|_| true) <= usize::from(tolerated_percent) * group.producers
-        };
-        !self.groups.is_empty() && self.groups.iter().all(is_tolerable)
     }
 }

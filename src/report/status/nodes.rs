@@ -11,6 +11,7 @@ use super::{DaemonState, Status, Uncollected};
 use crate::config::model::{
     Cluster, Daemon, Exemption, Relations, Routes, UnknownNames, find_daemons, parse_share_name,
 };
+use crate::report::catalog::meaning::Alarm;
 use crate::report::catalog::plugins::NoPlugins;
 use crate::report::{Condition, Severity};
 use crate::util::words::format_elapsed;
@@ -51,6 +52,9 @@ pub struct Node {
     pub version: Option<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_restart: bool,
+    /// The restarts since the daemon last ran for ten minutes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restarts: Option<u32>,
     /// The `component_id` that maestro gives a plugin if the ldmsd's environment has no `LDMS_COMPONENT_ID`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub default_component_id: Option<u64>,
@@ -183,6 +187,8 @@ pub fn nodes(
     // Daemons with the same aggregator and the same plugins meet the same obstacles.
     let mut obstacles = HashMap::new();
     let without_plugins = status.findings.iter().find(|condition| condition.code == NoPlugins::CODE);
+    let folded =
+        Vec::from_iter(status.findings.iter().filter(|condition| condition.code.meaning().alarm == Alarm::Sickness));
     let node = |daemon: &Daemon| {
         let name = &daemon.name;
         let (state, since_ms) = status.state_of(name);
@@ -198,10 +204,12 @@ pub fn nodes(
             });
             not_stored.extend(schemas.iter().map(ToString::to_string));
         }
+        // The assessment has only one condition for each sampler.
         let own = status
             .assessment
             .conditions
             .iter()
+            .chain(folded.iter().copied())
             .filter(|condition| condition.stops_data() && condition.affects(name, &passage));
         let groups: Vec<Name> = relations.groups_above(name).cloned().collect();
         let kind = (aggregator, groups, passage.clone(), relations.sampler_groups_of(name), relations.group_of(name));
@@ -238,6 +246,7 @@ pub fn nodes(
             has_no_plugin: without_plugins.is_some_and(|condition| condition.concerns(name)),
             version: status.version_of(name).map(str::to_owned),
             awaits_restart: status.awaiting_restart.contains(name),
+            restarts: status.restarts_of(name).map(|restarts| restarts.count),
             default_component_id: cluster.default_component_id_in_use(relations, daemon),
         };
         Node { severity: node.assess(), ..node }

@@ -44,6 +44,8 @@ pub struct Conditions {
     /// The SOS containers on the host's disk, unless all exist. The first schema of a new one crashes the daemon if it has
     /// 192 to 205 metrics.
     pub sos_containers: Option<BTreeSet<String>>,
+    /// The disk of the CSV stores is full. They count their rows as stored, but abort at a row of a decomposition.
+    pub has_full_disk: bool,
     /// Transports that are not installed, such as `rdma`.
     pub missing_transports: BTreeSet<String>,
     /// Host names that the daemon cannot resolve. It accepts the command that starts an advertised producer of such a

@@ -417,6 +417,17 @@ impl Daemon {
                 Some(_) => has_metrics(&set.metric_names(), &policy.decomposed_metrics),
                 None => policy.digest == Some(set.digest()),
             };
+            if is_accepted && library == "store_csv" {
+                if self.conditions.has_full_disk && row.is_decomposed {
+                    return self.actions.push(Action::Exit { reason: "decomposed CSV met a full disk" });
+                }
+                if self.conditions.has_full_disk {
+                    *policy.rows.entry(set.instance.clone()).or_default() += 1;
+                    continue;
+                }
+                // The shortest row that is possible: one digit and one comma for each value.
+                self.store_residue.written_bytes += 2 * policy.metrics.len() as u64;
+            }
             if is_accepted {
                 let expands = self.store_residue.expands_arrays(&policy.plugin_instance, row.container, row.schema);
                 let row = StoredRow {

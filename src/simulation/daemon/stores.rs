@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::plugins::Plugin;
 use super::request::errno;
 use super::{Action, Daemon, LdmsVersion};
+use crate::ldmsd::codec::Counter;
 use crate::simulation::plugin_facts::{PluginFacts, Trial, TrialResult};
 
 const KAFKA: &str = "store_kafka";
@@ -23,6 +25,8 @@ pub(super) struct StoreResidue {
     pub(super) opens_no_file: BTreeSet<String>,
     /// The options that `store_csv` has for single files, by instance, container and schema.
     file_options: BTreeMap<[String; 3], String>,
+    /// The bytes of the rows that `store_csv` has written.
+    pub(super) written_bytes: u64,
     /// The destinations of the policies that have been stopped.
     closed: BTreeSet<Destination>,
 }
@@ -54,6 +58,14 @@ impl StoreResidue {
 }
 
 impl Daemon {
+    /// Returns what a lookup of a set of `dstat` reads from `wchar`. The C library writes blocks of 4 kB.
+    pub fn written_bytes(&self, set: &str, now_us: u64) -> Option<Counter> {
+        let mut own = self.plugins.values().filter(|plugin| plugin.library_name() == "dstat").flat_map(Plugin::sets);
+        own.find(|own| own.instance == set)?;
+        let sampled_us = self.directory_sets(now_us).into_iter().find(|listed| listed.instance == set)?.sampled_us;
+        Some(Counter { sampled_us, value: self.store_residue.written_bytes / 4_096 * 4_096 })
+    }
+
     /// Applies `config` to a store plugin. Returns the error code if the plugin rejects it.
     pub(super) fn configure_store(&mut self, instance: &str, library: &str, options: &str) -> Result<(), i32> {
         if library == "store_csv" {

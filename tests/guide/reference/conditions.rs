@@ -89,6 +89,23 @@ impl Examples {
         self.add(AggregatorReturning { group: group(), aggregators: agg_1(), remaining_s: 5, now_ms });
         self.add(AggregatorCannotStore { group: group(), aggregators: agg_1(), now_ms });
         self.add(SlowStoreDrained { group: group(), aggregators: agg_1(), now_ms });
+        self.add(UnwritingStoreDrained { group: group(), aggregators: agg_1(), now_ms });
+        self.add(SamplerKeepsRestarting {
+            samplers: vec![(1_000, nodes())],
+            restarts: 4,
+            is_widespread: false,
+            now_ms,
+        });
+        for (stores, has_substitute) in [(false, true), (true, false)] {
+            self.add(AggregatorKeepsRestarting {
+                group: group(),
+                aggregators: agg_1(),
+                restarts: 4,
+                stores,
+                has_substitute,
+                now_ms,
+            });
+        }
         self.add(AggregatorDrained { group: group(), aggregators: agg_1(), remaining: 0, terms: Vec::new(), now_ms });
         self.add(SamplerDown {
             samplers: vec![(1_000, nodes())],
@@ -297,6 +314,7 @@ impl Examples {
         for reason in [NotWriting::Unknown, NotWriting::MayBeLocked, NotWriting::LacksKey("decomposition")] {
             self.add(StoreNotWriting { site: site(), sets: sets(), reason });
         }
+        self.add(RowsNotWritten { site: site(), sets: sets() });
         self.add(StoreNotSending { site: site(), sets: sets() });
         self.add(StoreColumnsChanged { site: site(), sets: sets() });
         self.add(StoreLocked { aggregators: only("top") });

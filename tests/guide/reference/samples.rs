@@ -14,7 +14,7 @@ use maestro::report::completeness::{Cause, WorstNode};
 use maestro::report::status::{
     AgeBucket, Aggregator, Arrivals, Assessment, CodeSummary, Configuration, DaemonCondition, DaemonDetail,
     DaemonState, DataPath, Down, Drained, Exempted, Gaps, Group, Hold, Maestro, Newest, Node, NodeRun, Refusal,
-    Rollout, RunningVersion, Samplers, Status, StatusText, Subscribed, SubscriptionKind, Uncollected,
+    Restarts, Rollout, RunningVersion, Samplers, Sick, Status, StatusText, Subscribed, SubscriptionKind, Uncollected,
     UncollectedReason, VersionCaveat,
 };
 use maestro::report::{Condition, DerivedContainer, Gap, LoggedEvent, MemoryUse, Moving, Severity};
@@ -79,6 +79,7 @@ fn condition() -> Condition {
         object: text(),
         resolution: text(),
         lost: Some(1),
+        among: Some(1),
         policies: names(),
         is_misdated: true,
         is_harmless: true,
@@ -118,6 +119,7 @@ fn aggregator(state: DaemonState) -> Aggregator {
             is_configured: true,
             is_unable: true,
             is_too_slow: true,
+            wrote_nothing: true,
             left: 1,
             waits_for: Some(Hold::Tick),
         }),
@@ -177,6 +179,7 @@ fn group() -> Group {
         blocked_by: names(),
         unstopped: names(),
         slow_stores: names(),
+        sick: Sick { samplers: names(), producers: names() },
         collected_twice: names(),
         ages: vec![AgeBucket { age_s: 1, producers: names() }],
         stores: names(),
@@ -198,6 +201,7 @@ pub(crate) fn status() -> Status {
             caveat: Some(VersionCaveat::Newer),
         }],
         awaiting_restart: names(),
+        restarts: vec![Restarts { count: 3, repeated_since_ms: Some(1), daemons: names() }],
         rollout: Rollout { revision: Some(1), pending: names() },
         cluster: "small".to_owned(),
         at_ms: 1,
@@ -237,6 +241,7 @@ fn node() -> Node {
     Node {
         version: Some("4.5.3".to_owned()),
         awaits_restart: true,
+        restarts: Some(3),
         default_component_id: Some(1),
         name: "node-1".into(),
         host: text(),

@@ -127,6 +127,9 @@ impl World {
         if !requests.services.is_empty() {
             self.at(now_us + MS_US, SimEvent::Count { daemon: name.clone(), services: requests.services });
         }
+        if let Some(set) = requests.dstat_set {
+            self.at(now_us + MS_US, SimEvent::ReadWritten { daemon: name.clone(), set });
+        }
         for set in requests.lookups {
             self.at(now_us + MS_US, SimEvent::LookUp { daemon: name.clone(), set });
         }

@@ -10,7 +10,7 @@ use maestro::ha::Role;
 use maestro::ldmsd::{Attribute, Numbering, Verb};
 use maestro::report::catalog::daemon_settings::CommandRejected;
 use maestro::report::catalog::storage::ContainerBypassed;
-use maestro::report::status::{DaemonState, Maestro, PeerStatus, Status, Verdict};
+use maestro::report::status::{DaemonState, Maestro, PeerStatus, Restarts, Status, Verdict};
 use maestro::report::{Condition, Severity};
 use maestro::util::Name;
 
@@ -322,8 +322,16 @@ impl World {
     }
 
     /// Returns the verdict and the summary of [`World::joined_status`], as they would be without broken bystanders.
+    /// The conditions about repeated restarts outlast their cause, so they are left out if the restarts have happened.
     pub(crate) fn verdict(&mut self) -> (Verdict, String) {
-        verdict_beside_bystanders(&self.joined_status())
+        let mut status = self.joined_status();
+        let has_happened =
+            |restarts: &Restarts| restarts.daemons.iter().all(|name| self.process(name) > restarts.count);
+        if status.restarts.iter().any(|restarts| restarts.repeated_since_ms.is_some()) {
+            status.restarts.retain(|restarts| !has_happened(restarts));
+            status = status.join(Vec::new(), &self.cluster);
+        }
+        verdict_beside_bystanders(&status)
     }
 
     /// Returns the commands that were sent to daemons since `begin_us`, excluding queries.

@@ -31,7 +31,7 @@ const LOST_LATELY_US: u64 = 30 * SECOND_US;
 const AFTER_DEADLINE_US: u64 = 2 * SECOND_US;
 
 /// The conditions that report an error in the configuration or on a daemon. No injected fault may cause one.
-pub(crate) const FINDINGS: [Code; 29] = [
+pub(crate) const FINDINGS: [Code; 30] = [
     daemon_settings::ClustersMixed::CODE,
     daemon_settings::CommandIneffective::CODE,
     daemon_settings::ConflictingWriter::CODE,
@@ -54,6 +54,7 @@ pub(crate) const FINDINGS: [Code; 29] = [
     metric_sets::UpdaterMatchesNothing::CODE,
     plugins::PluginTooSlow::CODE,
     storage::DecompositionChanged::CODE,
+    storage::RowsNotWritten::CODE,
     storage::SpareStoreMismatch::CODE,
     storage::StoreChangeBlocked::CODE,
     storage::StoreColumnsChanged::CODE,

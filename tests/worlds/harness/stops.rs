@@ -145,6 +145,7 @@ impl World {
             || (!self.cuts.is_empty() && !self.network.has_data_path(self.host(aggregator), self.host(source)))
             || self.network.is_connect_blocked(self.host(aggregator), name, self.host(source))
             || self.network.conditions(self.host(aggregator)).loses_large_responses
+            || self.network.conditions(self.host(aggregator)).has_full_disk
             || self.stuck_on(aggregator).contains(name)
     }
 

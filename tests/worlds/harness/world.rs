@@ -165,6 +165,11 @@ pub(crate) enum SimEvent {
         daemon: Name,
         set: String,
     },
+    /// An agent reads how many bytes a store has written.
+    ReadWritten {
+        daemon: Name,
+        set: String,
+    },
     /// An agent reads the message counts.
     Count {
         daemon: Name,
@@ -504,6 +509,7 @@ impl World {
             SimEvent::ReplacementDue { group, hung, hung_us } => self.check_replacement(&group, &hung, hung_us),
             SimEvent::Count { daemon, services } => self.count_messages(daemon, &services),
             SimEvent::LookUp { daemon, set } => self.look_up(daemon, &set),
+            SimEvent::ReadWritten { daemon, set } => self.read_written(daemon, &set),
             SimEvent::LateReport(event) => self.deliver_event(event),
             SimEvent::BatchDue => self.deliver_batch(),
             SimEvent::Bystander(bystander) => self.break_second_tree(bystander),

@@ -22,7 +22,7 @@ const DETECTION_S: u64 = 15;
 
 /// Does what the runtime does for the record. A new maestro has a new journal.
 #[derive(Default)]
-struct Keeper {
+pub(super) struct Keeper {
     journal: Journal,
     pages: Pages,
     seconds: u64,
@@ -43,14 +43,14 @@ impl Keeper {
         let cluster = status.cluster_in_effect(&cluster);
         let relations = Relations::of(&cluster);
         self.journal.look(Look::at(&status, &cluster, &relations, LOOK_S * 1_000));
-        for (at_us, event) in &world.history.events[self.events_taken..] {
-            self.journal.add_loss(at_us / 1_000, event, &cluster, &relations);
-        }
+        let events = world.history.events[self.events_taken..].iter();
+        let events = Vec::from_iter(events.map(|(at_us, event)| (at_us / 1_000, event.clone())));
+        self.journal.add_losses(&events, &cluster, &relations);
         self.events_taken = world.history.events.len();
         self.pages.extend(self.journal.pages());
     }
 
-    fn run(&mut self, world: &mut World, seconds: u64) {
+    pub(super) fn run(&mut self, world: &mut World, seconds: u64) {
         for _ in 0..seconds {
             world.run_for(SECOND_US);
             self.watch(world);
@@ -58,7 +58,7 @@ impl Keeper {
     }
 
     /// Returns the seconds of a node that are reported as good, and as missing.
-    fn reported_s(&self, world: &World, node: &Name, period_us: &Range<u64>) -> (f64, f64) {
+    pub(super) fn reported_s(&self, world: &World, node: &Name, period_us: &Range<u64>) -> (f64, f64) {
         let period_ms = period_us.start / 1_000..period_us.end / 1_000;
         let row = &Completeness::of(&self.pages, &world.cluster, &[node.to_string()], period_ms).unwrap().hostlists[0];
         (row.no_known_gap_ms as f64 / 1e3, (row.no_data_ms + row.partial_ms) as f64 / 1e3)
@@ -66,7 +66,7 @@ impl Keeper {
 }
 
 /// Returns the periods in which a series of rows of each node lacks one. A series is a set in a storage policy.
-fn true_gaps(world: &World, interval_us: u64, period_us: &Range<u64>) -> BTreeMap<Name, Vec<Range<u64>>> {
+pub(super) fn true_gaps(world: &World, interval_us: u64, period_us: &Range<u64>) -> BTreeMap<Name, Vec<Range<u64>>> {
     let mut series: BTreeMap<_, BTreeSet<u64>> = BTreeMap::new();
     for row in world.network.rows.iter().filter(|row| period_us.contains(&row.sampled_us)) {
         series.entry((&row.instance, &row.policy)).or_default().insert(row.sampled_us);

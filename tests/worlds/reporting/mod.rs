@@ -10,5 +10,7 @@ mod nodes_without_data;
 mod overload;
 mod paths;
 mod restarts;
+mod sick_samplers;
 pub(crate) mod status;
 pub(crate) mod truth;
+mod unseen_losses;

@@ -6,6 +6,7 @@ mod crashes;
 mod csv;
 mod decompositions;
 mod examples;
+pub(crate) mod full_disks;
 mod kafka;
 pub(crate) mod metric_lists;
 mod rejections;

@@ -297,9 +297,10 @@ fn print_trials(before: &Status, aggregators: &BTreeSet<Name>) {
     if !blocked.is_empty() {
         outln!("maestro is trying the blocked data path of {} again", blocked.folded());
     }
-    let slow = before.aggregators().filter(|each| each.drained.as_ref().is_some_and(|drain| drain.is_too_slow));
-    for store in slow.filter(|each| aggregators.contains(&each.name)) {
-        outln!("maestro is trying {} again, which was too slow", store.name);
+    for store in before.aggregators().filter(|each| aggregators.contains(&each.name)) {
+        if let Some(cause) = store.drained.as_ref().and_then(|drain| drain.rest_cause()) {
+            outln!("maestro is trying {} again, which {cause}", store.name);
+        }
     }
 }
 

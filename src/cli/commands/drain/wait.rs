@@ -34,8 +34,8 @@ pub enum Awaited {
     Scouts(Name),
     /// This aggregator lacks a storage policy that another member of its group runs.
     Policies(Name),
-    /// maestro still keeps this store drained for its slowness.
-    SlowStore(Name),
+    /// maestro still keeps this store drained, because it was too slow or wrote almost nothing.
+    Trial(Name),
     /// The handover waits for these paused downstream aggregators.
     Resume(NameSet),
     /// The handover waits for these aggregators, without a time limit.
@@ -56,7 +56,7 @@ impl fmt::Display for Awaited {
             Awaited::Handover(left) => f.write_str(&left.join("; ")),
             Awaited::Aggregator(name) => write!(f, "waiting for {name} to come up, so that its producers can return"),
             Awaited::Policies(name) => write!(f, "waiting for all storage policies of {name} to work"),
-            Awaited::SlowStore(name) => write!(f, "waiting for maestro to try {name} again, which was too slow"),
+            Awaited::Trial(name) => write!(f, "waiting for maestro to try {name} again"),
             Awaited::Downstream(name) => write!(f, "waiting for the downstream aggregator to connect to {name}"),
             Awaited::Scouts(name) => write!(
                 f,
@@ -133,7 +133,7 @@ pub(super) async fn poll_until_done(
                 PATIENCE.as_secs()
             ),
             Awaited::Maestro(_) => {}
-            Awaited::Policies(name) | Awaited::SlowStore(name)
+            Awaited::Policies(name) | Awaited::Trial(name)
                 if previous == current && last_change.elapsed() > STORE_PATIENCE =>
             {
                 return Err(cannot_store(name));
@@ -214,8 +214,8 @@ pub fn pending_return(
     for name in names {
         let Some((group, aggregator)) = find_aggregator(status, name) else { continue };
         if let Some(drain) = aggregator.drained.as_ref().filter(|drain| drain.is_unable) {
-            return if drain.is_too_slow {
-                Ok(Some(Awaited::SlowStore(name.clone())))
+            return if drain.rest_cause().is_some() {
+                Ok(Some(Awaited::Trial(name.clone())))
             } else {
                 Err(cannot_store(name))
             };

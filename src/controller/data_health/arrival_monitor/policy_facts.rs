@@ -11,7 +11,7 @@ use crate::controller::data_health::{Acceptance, Intake};
 use crate::controller::facts::finding::Finding;
 use crate::controller::facts::view::reports_stores_by_set;
 use crate::controller::state::ClusterState;
-use crate::ldmsd::codec::MetricList;
+use crate::ldmsd::codec::{Arrays, MetricList};
 use crate::report::catalog::metric_sets::BlindSpot;
 use crate::util::{ExponentialBackoff, MonoTime, Name, NameSet};
 
@@ -25,6 +25,8 @@ const MAX_UNUSED_DIGESTS: usize = 256;
 pub(super) struct PolicyFacts {
     /// By digest.
     pub(super) metric_names: BTreeMap<u64, Vec<String>>,
+    /// By digest.
+    pub(super) arrays: BTreeMap<u64, Arrays>,
     /// The number of lookups for each digest, and the earliest time for another.
     lookups: BTreeMap<u64, (u32, MonoTime)>,
 }
@@ -33,6 +35,7 @@ pub(super) struct PolicyFacts {
 #[derive(Debug)]
 pub(crate) enum Inquiry {
     LookUp { set: Arc<str> },
+    ReadWritten { set: String },
     PollPolicies,
     RecordFirstDigest { policy: Name, digest: u64 },
 }
@@ -40,6 +43,7 @@ pub(crate) enum Inquiry {
 impl PolicyFacts {
     pub(super) fn on_metrics_read(&mut self, list: MetricList) {
         self.metric_names.insert(list.digest, list.names);
+        self.arrays.insert(list.digest, list.arrays);
     }
 
     /// Returns the next steps, each with its aggregator.
@@ -62,6 +66,7 @@ impl PolicyFacts {
         if self.lookups.len() > used.len() + MAX_UNUSED_DIGESTS {
             self.lookups.retain(|digest, _| used.contains(digest));
             self.metric_names.retain(|digest, _| used.contains(digest));
+            self.arrays.retain(|digest, _| used.contains(digest));
         }
         let mut inquiries = Vec::new();
         let is_safe = |intake: &&Intake| {

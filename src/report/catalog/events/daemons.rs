@@ -1,10 +1,13 @@
 //! Events about single daemons.
 
+use std::time::Duration;
+
 use crate::report::ClusterEvent;
 use crate::report::DerivedContainer;
 use crate::report::DownReason;
 use crate::report::catalog::declare::events;
-use crate::util::words::plural;
+use crate::util::time::millis;
+use crate::util::words::{format_elapsed, plural};
 use crate::util::{Name, NameSet};
 
 /// When maestro configures a daemon that has restarted.
@@ -89,6 +92,13 @@ events! {
         ClusterEvent::resolved(format!("sampler {sampler} has restarted"))
             .advice(reconfiguration.describe("sampler", "samples"))
             .of([sampler])
+    }
+
+    /// A CSV store has written almost nothing. The event counts the samples until then, and the end of the condition
+    /// counts the rest.
+    ROWS_NOT_WRITTEN = WritesCeased { aggregator: Name, duration: Duration } => {
+        let elapsed = format_elapsed(millis(*duration));
+        ClusterEvent::info(format!("{aggregator} has written almost none of its CSV rows of the last {elapsed}")).of([aggregator])
     }
 
     /// An aggregator is down while no failover is possible: its group has no plan yet, all daemons are paused, or the

@@ -7,9 +7,9 @@ use crate::placement::Readiness;
 use crate::report::StatusReason;
 use crate::report::catalog::collection::HandoverInProgress;
 use crate::report::catalog::daemons::{
-    AggregatorAwaitsDownstream, AggregatorCannotStore, AggregatorDown, AggregatorDrained, AggregatorReturning,
-    Failover, HandoversAwaitResume, HandoversBlocked, SlowStoreDrained, SpareAggregatorPaused, StopsAwaitResume,
-    StopsOverdue, StoredTwice,
+    AggregatorAwaitsDownstream, AggregatorCannotStore, AggregatorDown, AggregatorDrained, AggregatorKeepsRestarting,
+    AggregatorReturning, Failover, HandoversAwaitResume, HandoversBlocked, SlowStoreDrained, SpareAggregatorPaused,
+    StopsAwaitResume, StopsOverdue, StoredTwice, UnwritingStoreDrained,
 };
 use crate::report::catalog::metric_sets::SlowStore;
 use crate::report::status::exempted::terms_as_sentences;
@@ -29,6 +29,7 @@ struct Members<'s> {
     /// The time until the last of the returning aggregators gets its producers.
     return_delay_s: u64,
     too_slow: Vec<&'s Aggregator>,
+    wrote_nothing: Vec<&'s Aggregator>,
     unable_to_store: Vec<&'s Aggregator>,
     drained: Vec<&'s Aggregator>,
 }
@@ -41,6 +42,7 @@ impl<'s> Members<'s> {
             let drain = aggregator.drained.as_ref().filter(|_| !(is_stranded && aggregator.is_down()));
             match (drain, &aggregator.state) {
                 (Some(drain), _) if drain.is_too_slow => members.too_slow.push(aggregator),
+                (Some(drain), _) if drain.wrote_nothing => members.wrote_nothing.push(aggregator),
                 (Some(drain), _) if drain.is_unable => members.unable_to_store.push(aggregator),
                 (Some(_), _) => members.drained.push(aggregator),
                 (None, DaemonState::Down { reason }) => {
@@ -66,6 +68,7 @@ pub(super) fn conditions(group: &Group, status: &Status) -> Vec<Condition> {
     if !members.down.is_empty() {
         conditions.push(down_condition(group, &members, status));
     }
+    conditions.extend(restarting_condition(group, &members, status));
     if !members.returning.is_empty() {
         let aggregators = names_by_start_time(&members.returning);
         let remaining_s = members.return_delay_s;
@@ -81,6 +84,10 @@ pub(super) fn conditions(group: &Group, status: &Status) -> Vec<Condition> {
     if !members.too_slow.is_empty() {
         let aggregators = names_by_start_time(&members.too_slow);
         conditions.push(SlowStoreDrained { group: group.name.clone(), aggregators, now_ms }.into());
+    }
+    if !members.wrote_nothing.is_empty() {
+        let aggregators = names_by_start_time(&members.wrote_nothing);
+        conditions.push(UnwritingStoreDrained { group: group.name.clone(), aggregators, now_ms }.into());
     }
     if !members.unable_to_store.is_empty() {
         let aggregators = names_by_start_time(&members.unable_to_store);
@@ -111,6 +118,19 @@ pub(super) fn conditions(group: &Group, status: &Status) -> Vec<Condition> {
             .push(HandoversAwaitResume { group: group.name.clone(), paused: group.awaited_pauses.clone() }.into());
     }
     conditions
+}
+
+fn restarting_condition(group: &Group, members: &Members<'_>, status: &Status) -> Option<Condition> {
+    let (aggregators, restarts) = status.restarting(|name| group.aggregators.iter().any(|one| one.name == *name))?;
+    let is_steady = |one: &&Aggregator| aggregators.iter().all(|(_, names)| !names.contains(&one.name));
+    Some(Condition::from(AggregatorKeepsRestarting {
+        group: group.name.clone(),
+        has_substitute: members.up.iter().any(is_steady),
+        aggregators,
+        restarts,
+        stores: !group.stores.is_empty(),
+        now_ms: status.at_ms,
+    }))
 }
 
 /// Counts the aggregators that can take over producers. A group survives a failure if it has two.

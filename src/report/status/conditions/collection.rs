@@ -1,21 +1,16 @@
-//! The conditions for producers that are not being collected, and for samplers that are down.
+//! The conditions for producers that are not being collected.
 
 use std::collections::BTreeMap;
 
+use super::samplers::has_many_faults;
 use super::timing::is_recent;
-use crate::report::StatusReason;
 use crate::report::catalog::collection::{
     CollectionObstacle, CollectionUnknown, ProducersNotCollected, WaitingForSamples,
 };
-use crate::report::catalog::daemons::SamplerDown;
 use crate::report::severity::{age, severity};
 use crate::report::status::{Aggregator, DaemonState, Group, Status, Uncollected, UncollectedReason};
-use crate::report::{Cases, Condition, Impact, Severity};
+use crate::report::{Condition, Impact, Severity};
 use crate::util::NameSet;
-
-/// Daemons that are down are critical above this percentage of a group's producers. Among thousands of nodes, a few are
-/// always down. `config/alerts.yaml` uses the same threshold.
-const CRITICAL_PERCENT: usize = 10;
 
 /// Returns whether producers are known not to be collected. While maestro starts, that is still unknown.
 pub(crate) fn is_lost(entry: &Uncollected, now_ms: u64) -> bool {
@@ -31,18 +26,22 @@ pub(crate) fn is_lost(entry: &Uncollected, now_ms: u64) -> bool {
 pub(super) fn uncollected(group: &Group, status: &Status) -> Vec<Condition> {
     let now_ms = status.at_ms;
     let mut starting = NameSet::default();
-    let mut by_obstacle: BTreeMap<(CollectionObstacle, Severity), Vec<&Uncollected>> = BTreeMap::new();
+    let mut by_obstacle: BTreeMap<(CollectionObstacle, Severity), Vec<Uncollected>> = BTreeMap::new();
     for entry in group.uncollected.iter().filter(|entry| !is_reported_as_down(&entry.why, group, status)) {
+        let producers = group.unexplained(entry);
         if entry.is_first {
             starting.extend(entry.producers.iter().cloned());
-        } else {
+        } else if !producers.is_empty() {
             let (severity, _) = severity(impact(entry, group, now_ms), age(entry.since_ms, now_ms));
-            by_obstacle.entry((obstacle(entry, group, status), severity)).or_default().push(entry);
+            by_obstacle
+                .entry((obstacle(entry, group, status), severity))
+                .or_default()
+                .push(Uncollected { producers, ..entry.clone() });
         }
     }
     let mut conditions = Vec::new();
     for ((obstacle, _), entries) in by_obstacle {
-        let (impact, age) = (impact(entries[0], group, now_ms), age(entries[0].since_ms, now_ms));
+        let (impact, age) = (impact(&entries[0], group, now_ms), age(entries[0].since_ms, now_ms));
         let group = group.name.clone();
         conditions.push(if entries.iter().any(|entry| is_lost(entry, now_ms)) {
             let producers = entries.iter().map(|entry| (entry.since_ms, entry.producers.clone())).collect();
@@ -106,7 +105,7 @@ fn obstacle(entry: &Uncollected, group: &Group, status: &Status) -> CollectionOb
 
 fn impact(entry: &Uncollected, group: &Group, now_ms: u64) -> Impact {
     let has_specific_cause = !entry.cause.is_empty();
-    let is_ordinary_outage = entry.why.is_out_of_reach() && !has_specific_cause && !are_many_down(group);
+    let is_ordinary_outage = group.blames_samplers(entry) && !entry.has_outside_cause() && !has_many_faults(group);
     if entry.why == UncollectedReason::NotPlanned && is_recent(entry.since_ms, now_ms) && !has_specific_cause {
         Impact::Starting
     } else if is_ordinary_outage || entry.why == UncollectedReason::Unknown {
@@ -114,25 +113,4 @@ fn impact(entry: &Uncollected, group: &Group, now_ms: u64) -> Impact {
     } else {
         Impact::Interruption
     }
-}
-
-/// Returns whether too many producers of a group are missing because their daemons are down or unreachable.
-fn are_many_down(group: &Group) -> bool {
-    100 * group.count_uncollected(|entry| entry.why.is_out_of_reach()) > CRITICAL_PERCENT * group.producers
-}
-
-/// Returns one condition for each reason why samplers are down.
-pub(super) fn samplers_down(status: &Status) -> impl Iterator<Item = Condition> {
-    let now_ms = status.at_ms;
-    let mut by_reason: BTreeMap<&StatusReason, Cases> = BTreeMap::new();
-    for down in &status.samplers.down {
-        let since_ms = if down.is_older { 0 } else { down.since_ms };
-        by_reason.entry(&down.reason).or_default().push((since_ms, down.daemons.clone()));
-    }
-    by_reason.into_iter().map(move |(reason, samplers)| {
-        let why = UncollectedReason::DaemonDown { reason: reason.clone() };
-        let is_affected = |group: &Group| group.level == 1 && group.uncollected.iter().any(|entry| entry.why == why);
-        let is_widespread = status.groups.iter().any(|group| is_affected(group) && are_many_down(group));
-        SamplerDown { samplers, reason: reason.clone(), is_widespread, now_ms }.into()
-    })
 }

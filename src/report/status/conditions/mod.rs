@@ -2,6 +2,7 @@
 
 mod aggregators;
 mod collection;
+mod samplers;
 mod service;
 mod summary;
 mod timing;
@@ -30,11 +31,12 @@ pub(crate) fn conditions(status: &Status) -> Vec<Condition> {
         conditions.extend(collection::uncollected(group, status));
         conditions.extend(aggregators::conditions(group, status));
     }
-    conditions.extend(collection::samplers_down(status));
+    conditions.extend(samplers::conditions(status));
     conditions.extend(status.versions.iter().filter_map(|version| version.condition()));
     conditions.extend(exempted::conditions(status));
     conditions.extend(status.refusals.iter().map(|refusal| rejection(refusal, status)));
-    conditions.extend(status.findings.iter().filter(|finding| !follows_from_denial(finding, status)).cloned());
+    let others = status.findings.iter().filter(|finding| finding.code.meaning().alarm != Alarm::Sickness);
+    conditions.extend(others.filter(|finding| !follows_from_denial(finding, status)).cloned());
     conditions.extend(status.groups.iter().filter_map(|group| aggregators::handovers(group, status)));
     conditions.sort_by_key(severity_sort_key);
     conditions
@@ -56,11 +58,13 @@ fn severity_sort_key(condition: &Condition) -> (Severity, Reverse<usize>) {
 }
 
 /// Returns the highest severity among the conditions that affect the overall result.
-pub(super) fn worst(status: &Status, tolerates_missing_producers: bool) -> Option<Severity> {
-    let is_tolerated = |condition: &Condition| {
-        tolerates_missing_producers && matches!(condition.code.meaning().alarm, Alarm::Pending | Alarm::Absence)
-    };
+pub(super) fn worst(status: &Status, tolerated_percent: u8) -> Option<Severity> {
     let all = conditions(status);
+    let tolerates_samplers = tolerated_percent > 0 && samplers::are_tolerable(status, &all, tolerated_percent);
+    let is_tolerated = |condition: &Condition| {
+        tolerates_samplers
+            && matches!(condition.code.meaning().alarm, Alarm::Pending | Alarm::Absence | Alarm::Sickness)
+    };
     all.iter().filter(|condition| !condition.is_harmless && !is_tolerated(condition)).map(|one| one.severity).min()
 }
 

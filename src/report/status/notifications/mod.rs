@@ -20,7 +20,9 @@ use serde::{Deserialize, Deserializer, Serialize};
 pub use snapshot::Snapshot;
 
 use self::problem::Problem;
+use crate::report::catalog::meaning::Family;
 use crate::report::{Condition, ConditionId, Severity};
+use crate::util::NameSet;
 use crate::util::time::millis;
 
 /// The rate limit for warnings allows a burst of this size.
@@ -120,8 +122,19 @@ impl NotificationState {
             self.problems.entry(key.clone()).or_default();
             current.entry(key).or_default().push(condition);
         }
-        for (key, problem) in &mut self.problems {
-            problem.update(current.entry(key.clone()).or_default(), snapshot);
+        // A group's lack of a producer can be the mere effect of a problem that has been notified.
+        let is_of_collection = |(key, problem): &(&String, &mut Problem)| {
+            let code = current.get(*key).and_then(|all| all.first()).map_or(&problem.id.code, |worst| &worst.code);
+            code.meaning().family == Family::Collection
+        };
+        let (effects, others): (Vec<_>, Vec<_>) = self.problems.iter_mut().partition(is_of_collection);
+        let mut unexamined = NameSet::default();
+        for (key, problem) in others {
+            problem.update(current.entry(key.clone()).or_default(), &NameSet::default(), snapshot);
+            unexamined.extend(problem.just_vanished(snapshot.now_ms).cloned());
+        }
+        for (key, problem) in effects {
+            problem.update(current.entry(key.clone()).or_default(), &unexamined, snapshot);
         }
         self.problems.retain(|_, problem| !problem.is_empty());
         current

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::notification::{Notification, Transition};
 use super::problem_state::{self, ProblemState};
 use super::snapshot::Snapshot;
+use crate::report::catalog::meaning::Detection;
 use crate::report::{Condition, ConditionId, MessageTemplate, Severity, utc};
 use crate::util::time::millis;
 use crate::util::words::{NAMES_WIDTH, truncated_hostlist};
@@ -76,12 +77,14 @@ impl Problem {
     }
 
     /// Updates the state of each daemon from the current conditions of this problem.
-    pub(super) fn update(&mut self, conditions: &[&Condition], snapshot: &Snapshot<'_>) {
+    /// The `unexamined` daemons are left out.
+    pub(super) fn update(&mut self, conditions: &[&Condition], unexamined: &NameSet, snapshot: &Snapshot<'_>) {
         let now_ms = snapshot.now_ms;
         if let Some(worst) = conditions.first() {
             self.describe(worst);
         }
-        let affected = self.affected(conditions, snapshot);
+        let mut affected = self.affected(conditions, snapshot);
+        affected.retain(|name, _| !unexamined.contains(name));
         self.name_unnamed_case(&affected);
         for (name, since_ms) in &affected {
             let case = self.cases.entry(name.clone()).or_insert(ProblemState::new(*since_ms, now_ms));
@@ -91,7 +94,7 @@ impl Problem {
             if case.recovered_ms.take().is_some() && !case.is_notified {
                 *case = ProblemState { recoveries: case.recoveries, ..ProblemState::new(*since_ms, now_ms) };
             }
-            case.awaited_until_ms = Some(0);
+            (case.awaited_until_ms, case.vanished_ms) = (Some(0), None);
         }
         let is_found_periodically = self.id.code.meaning().detection.is_periodic();
         self.cases.retain(|name, case| {
@@ -101,6 +104,7 @@ impl Problem {
             if !case.is_notified {
                 return case.record_recovery(now_ms);
             }
+            case.vanished_ms.get_or_insert(now_ms);
             let is_confirmed = snapshot.confirms_recovery(&self.id, self.aggregator.as_ref(), name);
             if !is_confirmed || case.awaited_until_ms.is_none() {
                 case.awaited_until_ms = Some(if is_found_periodically { now_ms + REDISCOVERY_TIMEOUT_MS } else { 0 });
@@ -114,6 +118,16 @@ impl Problem {
             true
         });
         self.limit_times(now_ms);
+    }
+
+    /// Returns the daemons whose own fault has been notified, and has just ceased to be reported. That also happens while
+    /// a daemon passes to another maestro instance, and its group still lacks it.
+    pub(super) fn just_vanished(&self, now_ms: u64) -> impl Iterator<Item = &Name> {
+        let meaning = self.id.code.meaning();
+        let is_of_daemons = meaning.detection == Detection::Connection || meaning.affects.is_fault_of_sampler();
+        let is_recent = move |vanished_ms: u64| now_ms.abs_diff(vanished_ms) < REDISCOVERY_TIMEOUT_MS;
+        let cases = self.cases.iter().filter(move |_| is_of_daemons);
+        cases.filter(move |(_, case)| case.is_notified && case.vanished_ms.is_some_and(is_recent)).map(|(name, _)| name)
     }
 
     /// Keeps every wait within its usual length, although the clock may have been set back.

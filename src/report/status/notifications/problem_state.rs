@@ -32,6 +32,9 @@ pub(super) struct ProblemState {
     /// When the problem was reported again after `is_suspended` was last set; 0 if it never was.
     #[serde(skip)]
     pub(super) resumed_ms: u64,
+    /// When a notified problem ceased to be reported; `None` while it is.
+    #[serde(skip)]
+    pub(super) vanished_ms: Option<u64>,
     /// For a problem that periodic checks find: until when its absence does not count as a recovery, because the check
     /// may not have run yet. `None` until this process has updated this state.
     #[serde(skip)]

@@ -31,6 +31,8 @@ pub struct Snapshot<'s> {
     pub(super) rejecting: NameSet,
     /// The samplers with a plugin that takes no samples.
     pub(super) not_sampling: NameSet,
+    /// The faults of plugins, including those for which `conditions` has another fault of the same samplers.
+    pub(super) plugin_faults: Vec<&'s Condition>,
 }
 
 impl<'s> Snapshot<'s> {
@@ -68,6 +70,7 @@ impl<'s> Snapshot<'s> {
             found_down_ms,
             unable_to_store,
             not_sampling: faults.flat_map(|fault| &fault.names).cloned().collect(),
+            plugin_faults: status.plugin_faults().collect(),
             conditions,
             drained,
             not_up,
@@ -92,7 +95,12 @@ impl<'s> Snapshot<'s> {
     pub(super) fn confirms_recovery(&self, id: &ConditionId, aggregator: Option<&Name>, daemon: &Name) -> bool {
         let ConditionId { code, object } = id;
         let is_missing = !daemon.is_empty() && self.known_up.as_ref().is_some_and(|up| !up.contains(daemon));
-        if self.not_up.contains(daemon) || is_missing || aggregator.is_some_and(|name| self.is_inactive(name)) {
+        let is_hidden = self.plugin_faults.iter().any(|fault| fault.id() == *id && fault.names.contains(daemon));
+        if self.not_up.contains(daemon)
+            || is_missing
+            || is_hidden
+            || aggregator.is_some_and(|name| self.is_inactive(name))
+        {
             return false;
         }
         let is_drained = self.drained.contains(daemon);

@@ -244,6 +244,19 @@ fn stopped_plugin_does_not_hide_a_lost_connection() {
 }
 
 #[test]
+fn sampler_that_no_instance_lists_for_a_moment_is_not_notified_again() {
+    let mut site = Site::new();
+    site.set_down("n1");
+    site.expect(&[(Begins, "n1", "")]);
+    let (producers, obstacle) = (vec![(1_000_000, names("n1"))], CollectionObstacle::NotConnected);
+    let lost = ProducersNotCollected { group: "agg".into(), producers, obstacle, impact: Impact::Loss, now_ms: 0 };
+    (site.conditions, site.not_up) = (vec![lost.into()], NameSet::default());
+    assert_eq!(site.run(10).len(), 0);
+    site.set_down("n1");
+    site.expect(&[]);
+}
+
+#[test]
 fn nearly_full_disk_does_not_end_by_becoming_full() {
     let mut site = Site::new();
     site.conditions = vec![DiskNearlyFull { aggregators: names("top"), path: "/data".into() }.into()];

@@ -374,6 +374,7 @@ mod tests {
             is_configured: true,
             is_unable: false,
             is_too_slow: false,
+            wrote_nothing: false,
             left: 0,
             waits_for: None,
         });

@@ -47,7 +47,12 @@ impl Daemon {
             return Err(refusal_in_use(name, self.imitation));
         }
         let facts = plugin.facts;
+        // The destructor of `dstat` frees what that of an earlier instance has freed.
+        let frees_twice = facts.library == "dstat"
+            && self.imitation != LdmsVersion::V44
+            && self.unloaded_libraries.contains(facts.library.as_str());
         if plugin.holds_lock
+            || (!plugin.configured && frees_twice)
             || (!plugin.configured && facts.result(Trial::UnloadUnconfigured) == Some(TrialResult::Fatal))
         {
             return self.crash("a plugin was unloaded that has not accepted a configuration");

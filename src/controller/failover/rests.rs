@@ -1,6 +1,6 @@
-//! Decides for how long a store that cannot keep up gets no producers.
+//! Decides for how long a store gets no producers that cannot keep up, or writes almost nothing.
 //!
-//! An idle store responds promptly however slow its disk is, so only a trial with producers shows that it has recovered.
+//! An idle store shows neither fault, so only a trial with producers shows that it has recovered.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,13 +8,13 @@ use std::time::Duration;
 use crate::util::{ExponentialBackoff, MonoTime, Name};
 
 /// Each failed trial loses or doubles rows.
-const REST: ExponentialBackoff =
+pub(super) const REST: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_mins(10), max: Duration::from_hours(4) };
 /// A store that keeps up for this long has recovered.
 const TRIAL: Duration = Duration::from_mins(30);
 
 #[derive(Debug, Default)]
-pub(super) struct SlowStores(BTreeMap<Name, Rest>);
+pub(super) struct Rests(BTreeMap<Name, Rest>);
 
 #[derive(Debug, Default)]
 struct Rest {
@@ -24,7 +24,7 @@ struct Rest {
     is_end_requested: bool,
 }
 
-impl SlowStores {
+impl Rests {
     /// Lets a store keep its producers unless it skips fetches.
     pub(super) fn begin_trial(&mut self, store: &Name, now: MonoTime) {
         let rest = self.0.entry(store.clone()).or_default();
@@ -88,7 +88,7 @@ mod tests {
     fn failed_trial_doubles_the_rest_and_a_slow_substitute_ends_it() {
         let members = ["top-1", "top-2"].map(name);
         let [slow, substitute] = members.each_ref();
-        let mut stores = SlowStores::default();
+        let mut stores = Rests::default();
         stores.begin_rest(slow, at(0).mono);
         let steps = [(599, None), (600, None), (700, Some(slow)), (1_800, None), (1_810, Some(substitute))];
         let rests = steps.map(|(second, skipping)| {
@@ -101,7 +101,7 @@ mod tests {
     fn ended_rest_still_counts_for_the_backoff() {
         let members = ["top-1", "top-2"].map(name);
         let [slow, substitute] = members.each_ref();
-        let mut stores = SlowStores::default();
+        let mut stores = Rests::default();
         stores.begin_rest(slow, at(0).mono);
         stores.end_rest(slow, at(60).mono);
         let rests = [(60, Some(slow)), (70, None), (100, Some(slow)), (1_299, None), (1_300, None)].map(
@@ -116,7 +116,7 @@ mod tests {
     fn stores_that_are_both_on_trial_do_not_take_turns() {
         let members = ["top-1", "top-2"].map(name);
         let [slow, substitute] = members.each_ref();
-        let mut stores = SlowStores::default();
+        let mut stores = Rests::default();
         stores.begin_trial(slow, at(0).mono);
         stores.begin_trial(substitute, at(0).mono);
         let steps = [(10, None), (20, Some(slow)), (100, Some(substitute)), (650, None)];
@@ -130,7 +130,7 @@ mod tests {
     fn store_that_skips_with_the_work_of_its_whole_group_does_not_fail_its_first_trial() {
         let members = ["top-1", "top-2"].map(name);
         let [store, partner] = members.each_ref();
-        let mut stores = SlowStores::default();
+        let mut stores = Rests::default();
         stores.begin_trial(store, at(0).mono);
         let skipping = BTreeSet::from([store]);
         assert!(stores.resting(&members, &[store], &skipping, at(10).mono).is_empty());
