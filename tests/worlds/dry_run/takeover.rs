@@ -247,7 +247,9 @@ fn check_preview(world: &mut World) {
         world.violation(Rule::WrongPreview, format!("{moved:?} have moved, instead of {moving:?}: {text:#?}"));
     }
 
-    let commands = || world.history.commands_since(begin_us);
+    // No site in these worlds has a `dstat`, so that is maestro's write meter.
+    let is_of_site = |sent: &&Sent| !sent.command.get(Attribute::Name).is_some_and(|name| name.ends_with("dstat"));
+    let commands = || world.history.commands_since(begin_us).filter(is_of_site);
     let unannounced = &touched_objects(commands().filter(|sent| !is_implied(world, &predicted, sent))) - &announced;
     let wrong = &unannounced | &(&announced - &touched_objects(commands()));
     if !wrong.is_empty() {

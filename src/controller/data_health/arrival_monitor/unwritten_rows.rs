@@ -128,10 +128,10 @@ impl UnwrittenRows {
             if account.ledger.stretch != stretch_of(daemon) || (stored.is_empty() && account.is_failing()) {
                 account.begin_again(daemon, now.mono);
             }
+            account.ledger.add_listing(listing, daemon, &stored);
             if stored.is_empty() {
                 continue;
             }
-            account.ledger.add_listing(listing, daemon, &stored);
             audit.inquiries.push((store.clone(), Inquiry::ReadWritten { set: set.clone() }));
             if stored.iter().any(|each| each.policy.metrics.is_empty()) {
                 audit.inquiries.push((store.clone(), Inquiry::PollPolicies));
@@ -195,7 +195,7 @@ impl Ledger {
             if let Some((before, after)) = self.samples.get(each.set).zip(each.copy.sampled_at)
                 && *before < after
             {
-                owed += listing.samples(each, elapsed.min(after - *before)) * listing.values(each) * BYTES_PER_VALUE;
+                owed += listing.samples(each, after - *before, elapsed) * listing.values(each) * BYTES_PER_VALUE;
                 self.files.insert(each.policy.name.clone());
             }
         }
@@ -252,14 +252,17 @@ impl<'a> Listing<'a> {
         self.state.set_on(stored.sampler, stored.set, &stored.copy.schema)
     }
 
-    /// Returns how many samples a set has received that has advanced by some time. Without a timer, only one is certain.
-    fn samples(&self, Stored { set, copy, sampler, .. }: &Stored<'_>, advance: Duration) -> u64 {
+    /// Returns how many samples a set has received that has advanced by some time between two listings. Only one is
+    /// certain if it has no timer, or was behind at the first listing.
+    fn samples(&self, Stored { set, copy, sampler, .. }: &Stored<'_>, advance: Duration, elapsed: Duration) -> u64 {
         let timing = self.state.sampling_interval(sampler, set, &copy.schema).and_then(|sampled| {
             let fetched = self.state.due(self.group, set, copy).and_then(Due::fetch_interval)?;
             let on_the_way = self.state.timing(self.group, set, copy).map_or_default(|timing| timing.interval);
             Some(sampled.max(fetched).max(on_the_way))
         });
-        let count = timing.and_then(|interval| micros(advance + interval / 2).checked_div(micros(interval)));
+        let count = timing
+            .filter(|interval| advance <= elapsed + *interval * 2)
+            .and_then(|interval| micros(advance.min(elapsed) + interval / 2).checked_div(micros(interval)));
         count.unwrap_or(1).max(1)
     }
 
