@@ -11,14 +11,20 @@ use super::plugins::steps::{CONFIGURED, configure, load_and_start, start, unload
 use super::subject::Subject;
 use crate::ldmsd::observation::Dstat;
 use crate::ldmsd::{Attribute, Numbering, Observation, Standing, Verb};
-use crate::util::{Interval, Name};
+use crate::util::{Interval, Name, WallTime};
 
 const INTERVAL_US: i64 = 1_000_000;
+
+/// Returns a new name for the meter's set. An earlier meter can leave its set behind, and `dstat` crashes the daemon if
+/// the name is taken.
+pub(crate) fn set_name(daemon: &Name, now: WallTime) -> String {
+    format!("{daemon}/{}/{}", now.as_millis() / 1_000, Dstat::METER)
+}
 
 /// Puts the change of the write meter before the `changes` that lead to `config`. `is_last_level` says that no group
 /// collects from the daemon, which would also collect the meter's set.
 pub(crate) fn add_change(
-    daemon: &Name,
+    set_name: impl Fn() -> String,
     is_last_level: bool,
     config: &DaemonConfig,
     observed: &Observation,
@@ -30,16 +36,16 @@ pub(crate) fn add_change(
     let (goal, steps) = match observed.dstat.as_deref() {
         None if is_wanted => {
             let name = instance_name(&Dstat::METER.into(), Dstat::LIBRARY, numbering);
-            ("running", load_and_start(&name, &meter(daemon)))
+            ("running", load_and_start(&name, &meter(&set_name())))
         }
         Some(found) if is_wanted && (found.is_meter() || may_be_half_loaded(found, config, numbering)) => {
-            let meter = meter(daemon);
+            let meter = meter(&set_name());
             let config = configure(&found.name, &meter, CONFIGURED).filter(|_| found.set.is_none());
             ("running", config.chain(meter.schedule.as_ref().map(|it| start(&found.name, it))).collect())
         }
         // `term` crashes the daemon unless the instance has accepted a configuration.
         Some(found) if found.is_meter() && found.set.is_none() => {
-            ("configured", configure(&found.name, &meter(daemon), CONFIGURED).collect())
+            ("configured", configure(&found.name, &meter(&set_name()), CONFIGURED).collect())
         }
         Some(found) if found.is_meter() => ("absent", unload(&found.name, true).collect()),
         _ => return,
@@ -77,12 +83,12 @@ fn may_be_half_loaded(found: &Dstat, config: &DaemonConfig, numbering: Numbering
         && config.to_prune.plugins.iter().all(|removed| removed.library != Dstat::LIBRARY)
 }
 
-fn meter(daemon: &Name) -> PluginWanted {
+fn meter(set: &str) -> PluginWanted {
     let schema = Dstat::METER;
     let interval = Interval::from_us(INTERVAL_US);
     PluginWanted {
         plugin: Dstat::LIBRARY.to_owned(),
-        configs: vec![format!("producer=maestro instance={daemon}/{schema} schema={schema} io=1")],
+        configs: vec![format!("producer=maestro instance={set} schema={schema} io=1")],
         legacy_configs: Vec::new(),
         default_id: None,
         schedule: Some(Schedule { interval, offset: None, exclusive_thread: false, is_adjustable: false }),

@@ -18,6 +18,8 @@ pub struct RestartSeries {
     first_ms: u64,
     /// The oldest first, and 0 before the first.
     latest_ms: [u64; SEVERAL],
+    /// Whether the daemon had not recovered before its last restart. A backoff stretches the pauses.
+    has_relapsed: bool,
 }
 
 impl RestartSeries {
@@ -25,6 +27,7 @@ impl RestartSeries {
         if self.count(now_ms) == 0 {
             *self = RestartSeries { first_ms: now_ms, ..RestartSeries::default() };
         }
+        self.has_relapsed = self.repeated_since_ms(now_ms).is_some();
         self.count = self.count.saturating_add(1);
         self.latest_ms.rotate_left(1);
         self.latest_ms[SEVERAL - 1] = now_ms;
@@ -40,7 +43,7 @@ impl RestartSeries {
         let pauses = self.latest_ms.array_windows().map(|[earlier, later]| later.abs_diff(*earlier));
         let (longest_ms, total_ms) = (pauses.clone().max()?, pauses.fold(0, u64::saturating_add));
         let recovery_ms = longest_ms.saturating_mul(RECOVERY_FACTOR).clamp(MIN_RECOVERY_MS, MAX_PAUSE_MS);
-        let is_repeated = self.count as usize >= SEVERAL && total_ms <= MAX_PAUSE_MS;
+        let is_repeated = self.has_relapsed || (self.count as usize >= SEVERAL && total_ms <= MAX_PAUSE_MS);
         (is_repeated && self.since_last_ms(now_ms) < recovery_ms).then_some(self.first_ms)
     }
 
@@ -74,5 +77,6 @@ mod tests {
         assert_eq!([89, 90].map(|second| after(&[10, 20, 30], second)), [(3, true), (3, false)]);
         assert_eq!([509, 510].map(|second| after(&[10, 110, 210], second)), [(3, true), (3, false)]);
         assert_eq!(after(&[10, 20, 30], 631), (0, false));
+        assert_eq!(after(&[10, 110, 310, 620, 930], 1_200), (5, true));
     }
 }

@@ -215,7 +215,8 @@ impl Reconciler {
         // The meter of an aggregator that two clusters share belongs to the first.
         if self.identity.name_prefix().is_none() {
             let is_last_level = site.relations.groups_above(name).next().is_none();
-            write_meter::add_change(name, is_last_level, config, observed, last_applied, self.numbering, &mut changes);
+            let set = || write_meter::set_name(name, now.wall);
+            write_meter::add_change(set, is_last_level, config, observed, last_applied, self.numbering, &mut changes);
         }
         let may_reload = |plugin: &Name| {
             let mut own = changes.iter().filter(|change| change.subject == Subject::Plugin(plugin.clone()));

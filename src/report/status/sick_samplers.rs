@@ -81,7 +81,12 @@ impl Status {
 impl Group {
     /// Returns the share of the producers that are down, out of reach or sick.
     pub(super) fn faulty_share(&self) -> Share {
-        let entries = self.uncollected.iter().filter(|entry| self.blames_samplers(entry));
+        self.faulty_share_with(|_| true)
+    }
+
+    /// Like [`Self::faulty_share`], with only some of the uncollected producers.
+    pub(super) fn faulty_share_with(&self, counts: impl Fn(&Uncollected) -> bool) -> Share {
+        let entries = self.uncollected.iter().filter(|entry| counts(entry) && self.blames_samplers(entry));
         let others = entries.map(|entry| entry.producers.difference(&self.sick.producers).count());
         Share { faulty: self.sick.producers.len() + others.sum::<usize>(), all: self.producers }
     }

@@ -179,3 +179,31 @@ fn restart_of_an_instance_repeats_no_notification() {
         world.skip_convergence_check();
     }
 }
+
+#[test]
+fn quick_restart_of_other_nodes_does_not_make_a_hang_critical() {
+    use_variants(&[Variant::Peers]);
+    let (mut world, mut watcher) = (running_world(LdmsVersion::V45, &twenty_nodes()), Watcher::default());
+    watcher.play(&mut world, Fault::Hung, &["node-4"]);
+    for node in ["node-1", "node-9"] {
+        world.kill(&name(node));
+    }
+    watcher.run(&mut world, 10);
+    assert_eq!((told(&mut world).0, watcher.notified), (Verdict::Warning, vec![PluginHung::CODE]));
+}
+
+#[test]
+fn sampler_with_slow_restarts_has_one_condition_and_is_down_once_they_end() {
+    use_variants(&[Variant::Peers]);
+    let (mut world, mut watcher) = (running_world(LdmsVersion::V45, &twenty_nodes()), Watcher::default());
+    watcher.play(&mut world, Fault::Crashing, &["node-4"]);
+    for _ in 0..3 {
+        world.kill(&name("node-4"));
+        watcher.run(&mut world, 35);
+        assert_eq!(told(&mut world).2, [SamplerKeepsRestarting::CODE]);
+        watcher.restart(&mut world, &["node-4"]);
+    }
+    world.kill(&name("node-4"));
+    watcher.run(&mut world, 240);
+    assert_eq!(told(&mut world).2, [SamplerDown::CODE]);
+}

@@ -201,3 +201,17 @@ fn only_a_plain_csv_store_from_which_no_group_collects_has_a_meter() {
         world.skip_convergence_check();
     }
 }
+
+#[test]
+fn each_meter_of_a_process_has_a_set_with_a_new_name() {
+    use_variants(&[Variant::Peers]);
+    let mut world = running_world(LdmsVersion::V45, TREE);
+    for yaml in [&with_own_dstat("mine"), TREE] {
+        world.configure(read(yaml));
+        world.run_for(20 * SECOND_US);
+    }
+    let mut sent = world.sent_since(0);
+    sent.retain(|line| line.contains("config name=maestro_dstat"));
+    assert!(matches!(&sent[..], [first, second] if first != second), "{sent:?}");
+    world.skip_convergence_check();
+}

@@ -253,7 +253,7 @@ impl<'a> Listing<'a> {
     }
 
     /// Returns how many samples a set has received that has advanced by some time between two listings. Only one is
-    /// certain if it has no timer, or was behind at the first listing.
+    /// certain if it has no timer, or has not kept pace with it.
     fn samples(&self, Stored { set, copy, sampler, .. }: &Stored<'_>, advance: Duration, elapsed: Duration) -> u64 {
         let timing = self.state.sampling_interval(sampler, set, &copy.schema).and_then(|sampled| {
             let fetched = self.state.due(self.group, set, copy).and_then(Due::fetch_interval)?;
@@ -261,7 +261,7 @@ impl<'a> Listing<'a> {
             Some(sampled.max(fetched).max(on_the_way))
         });
         let count = timing
-            .filter(|interval| advance <= elapsed + *interval * 2)
+            .filter(|interval| advance.abs_diff(elapsed) <= *interval * 2)
             .and_then(|interval| micros(advance.min(elapsed) + interval / 2).checked_div(micros(interval)));
         count.unwrap_or(1).max(1)
     }

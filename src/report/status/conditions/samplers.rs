@@ -11,17 +11,14 @@ use crate::report::catalog::daemons::{SamplerDown, SamplerKeepsRestarting};
 use crate::report::catalog::plugins::{PluginBlocked, PluginHung, PluginStopped};
 use crate::report::status::{Group, Status, UncollectedReason};
 use crate::report::{Cases, Condition, Severity, StatusReason};
-use crate::util::{Name, NameSet};
+use crate::util::NameSet;
 
 /// Among thousands of nodes, a few always have a fault. `config/alerts.yaml` uses the same threshold.
 const CRITICAL_PERCENT: u8 = 10;
 
 /// Returns the conditions, without those whose samplers a more basic one names already.
 pub(super) fn conditions(status: &Status) -> Vec<Condition> {
-    let is_down_for_long = |name: &Name| {
-        status.samplers.down.iter().any(|down| !is_recent(down.since_ms, status.at_ms) && down.daemons.contains(name))
-    };
-    let restarting = status.restarting(|name| status.aggregator(name).is_none() && !is_down_for_long(name));
+    let restarting = status.restarting(|name| status.aggregator(name).is_none());
     let restarting = restarting.map(|(samplers, restarts)| {
         let is_widespread = samplers.iter().any(|(_, names)| is_in_faulty_group(names, status) == Some(true));
         Condition::from(SamplerKeepsRestarting { samplers, restarts, is_widespread, now_ms: status.at_ms })
@@ -73,7 +70,10 @@ fn rated(fault: &Condition, status: &Status) -> Condition {
 
 /// Returns whether a group of any of these sick samplers has many faults; `None` if no group has reported them.
 fn is_in_faulty_group(samplers: &NameSet, status: &Status) -> Option<bool> {
-    status.groups.iter().filter(|group| !group.sick.samplers.is_disjoint(samplers)).map(has_many_faults).max()
+    // The quick restart of another node must not page anybody for these.
+    let share = |group: &Group| group.faulty_share_with(|entry| !is_recent(entry.since_ms, status.at_ms));
+    let groups = status.groups.iter().filter(|group| !group.sick.samplers.is_disjoint(samplers));
+    groups.map(|group| share(group).exceeds(CRITICAL_PERCENT)).max()
 }
 
 pub(super) fn has_many_faults(group: &Group) -> bool {
