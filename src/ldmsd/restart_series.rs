@@ -4,52 +4,54 @@ use serde::{Deserialize, Serialize};
 
 /// Restarts that are further apart belong to different series.
 const MAX_PAUSE_MS: u64 = 600_000;
-/// A daemon keeps restarting if this many restarts come within [`MAX_PAUSE_MS`]. An operator may well need two.
-const SEVERAL: usize = 3;
-/// It has recovered once it has run for this many times as long as between those restarts, and for [`MIN_RECOVERY_MS`].
-const RECOVERY_FACTOR: u64 = 3;
-const MIN_RECOVERY_MS: u64 = 60_000;
+const FEW: usize = 3;
+const MANY: usize = 5;
+/// A daemon keeps restarting if so many restarts come within such a time. A repair by hand may well take fewer.
+const LOOPS: [(usize, u64); 2] = [(MANY, 360_000), (FEW, 60_000)];
+/// It has recovered once it has run twice as long as between those restarts, which a backoff does not reach, and this.
+const RECOVERY_MARGIN_MS: u64 = 10_000;
 
 /// The latest restarts of a daemon. The checkpoint stores this. Times are in milliseconds since the epoch.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RestartSeries {
     count: u32,
-    first_ms: u64,
-    /// The oldest first, and 0 before the first.
-    latest_ms: [u64; SEVERAL],
-    /// Whether the daemon had not recovered before its last restart. A backoff stretches the pauses.
-    has_relapsed: bool,
+    /// The newest first, and 0 before the first.
+    latest_ms: [u64; MANY],
+    /// From the first restart of a loop until the daemon will have recovered.
+    repeated_ms: Option<(u64, u64)>,
 }
 
 impl RestartSeries {
     pub(crate) fn add(&mut self, now_ms: u64) {
+        let ongoing = self.repeated_since_ms(now_ms);
         if self.count(now_ms) == 0 {
-            *self = RestartSeries { first_ms: now_ms, ..RestartSeries::default() };
+            *self = RestartSeries::default();
         }
-        self.has_relapsed = self.repeated_since_ms(now_ms).is_some();
         self.count = self.count.saturating_add(1);
-        self.latest_ms.rotate_left(1);
-        self.latest_ms[SEVERAL - 1] = now_ms;
+        self.latest_ms.rotate_right(1);
+        self.latest_ms[0] = now_ms;
+
+        let is_met = |&(restarts, within_ms): &(usize, u64)| {
+            self.count as usize >= restarts && now_ms.abs_diff(self.latest_ms[restarts - 1]) <= within_ms
+        };
+        let restarts = LOOPS.into_iter().find(is_met).map(|(restarts, _)| restarts).or(ongoing.map(|_| FEW));
+        self.repeated_ms = restarts.map(|restarts| {
+            let pauses = self.latest_ms[..restarts].array_windows().map(|[later, earlier]| later.abs_diff(*earlier));
+            let recovery_ms = 2 * pauses.max().unwrap_or(0).min(MAX_PAUSE_MS) + RECOVERY_MARGIN_MS;
+            (ongoing.unwrap_or(self.latest_ms[restarts - 1]), now_ms.saturating_add(recovery_ms))
+        });
     }
 
-    /// Returns 0 once the series is over.
+    /// Returns 0 once the series is over, also if the clock has been set back.
     pub(crate) fn count(&self, now_ms: u64) -> u32 {
-        if self.since_last_ms(now_ms) <= MAX_PAUSE_MS { self.count } else { 0 }
+        if now_ms.abs_diff(self.latest_ms[0]) <= MAX_PAUSE_MS { self.count } else { 0 }
     }
 
-    /// Returns the time of the first restart if the daemon keeps restarting.
+    /// Returns the time of the first of its restarts if the daemon keeps restarting.
     pub(crate) fn repeated_since_ms(&self, now_ms: u64) -> Option<u64> {
-        let pauses = self.latest_ms.array_windows().map(|[earlier, later]| later.abs_diff(*earlier));
-        let (longest_ms, total_ms) = (pauses.clone().max()?, pauses.fold(0, u64::saturating_add));
-        let recovery_ms = longest_ms.saturating_mul(RECOVERY_FACTOR).clamp(MIN_RECOVERY_MS, MAX_PAUSE_MS);
-        let is_repeated = self.has_relapsed || (self.count as usize >= SEVERAL && total_ms <= MAX_PAUSE_MS);
-        (is_repeated && self.since_last_ms(now_ms) < recovery_ms).then_some(self.first_ms)
-    }
-
-    /// The clock may have been set back.
-    fn since_last_ms(&self, now_ms: u64) -> u64 {
-        now_ms.abs_diff(self.latest_ms[SEVERAL - 1])
+        let (since_ms, until_ms) = self.repeated_ms?;
+        (now_ms < until_ms && self.count(now_ms) > 0).then_some(since_ms)
     }
 }
 
@@ -65,18 +67,25 @@ mod tests {
     }
 
     #[test]
-    fn three_restarts_within_ten_minutes_are_repeated() {
+    fn three_restarts_within_a_minute_or_five_within_six_are_repeated() {
         assert_eq!(after(&[10, 20], 20), (2, false));
-        assert_eq!(after(&[10, 310, 610], 610), (3, true));
-        assert_eq!(after(&[10, 310, 611], 611), (3, false));
+        assert_eq!(after(&[10, 40, 70], 70), (3, true));
+        assert_eq!(after(&[10, 40, 71, 110], 110), (4, false));
+        assert_eq!(after(&[10, 100, 190, 280, 370], 370), (5, true));
+        assert_eq!(after(&[10, 100, 190, 280, 371], 371), (5, false));
         assert_eq!(after(&[10, 20, 621], 621), (1, false));
     }
 
     #[test]
     fn recovery_takes_longer_after_rarer_restarts() {
-        assert_eq!([89, 90].map(|second| after(&[10, 20, 30], second)), [(3, true), (3, false)]);
-        assert_eq!([509, 510].map(|second| after(&[10, 110, 210], second)), [(3, true), (3, false)]);
+        assert_eq!([59, 60].map(|second| after(&[10, 20, 30], second)), [(3, true), (3, false)]);
+        assert_eq!([559, 560].map(|second| after(&[10, 100, 190, 280, 370], second)), [(5, true), (5, false)]);
         assert_eq!(after(&[10, 20, 30], 631), (0, false));
-        assert_eq!(after(&[10, 110, 310, 620, 930], 1_200), (5, true));
+    }
+
+    #[test]
+    fn loop_lasts_through_a_backoff_that_doubles() {
+        let restarts = [3, 6, 9, 22, 45, 88, 171, 334, 637, 940];
+        assert!((3..restarts.len()).all(|next| after(&restarts[..next], restarts[next]).1));
     }
 }

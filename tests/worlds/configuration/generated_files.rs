@@ -164,8 +164,6 @@ fn daemon_that_boots_from_an_outdated_file_gets_the_changed_options_again() {
         let sent = reboot(&mut world);
         assert!(sent.contains("top-1: config name=store_csv path=/new\ntop-1: load"), "{sent}");
     }
-    // Three restarts in a row are a condition for ten minutes.
-    world.run_for(600 * SECOND_US);
     assert_eq!(world.conditions_beside_bystanders(), []);
     world.skip_convergence_check();
 }

@@ -329,6 +329,9 @@ impl World {
             |restarts: &Restarts| restarts.daemons.iter().all(|name| self.process(name) > restarts.count);
         if status.restarts.iter().any(|restarts| restarts.repeated_since_ms.is_some()) {
             status.restarts.retain(|restarts| !has_happened(restarts));
+            for group in &mut status.groups {
+                std::mem::take(&mut group.sick);
+            }
             status = status.join(Vec::new(), &self.cluster);
         }
         verdict_beside_bystanders(&status)

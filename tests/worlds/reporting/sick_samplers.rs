@@ -197,9 +197,9 @@ fn sampler_with_slow_restarts_has_one_condition_and_is_down_once_they_end() {
     use_variants(&[Variant::Peers]);
     let (mut world, mut watcher) = (running_world(LdmsVersion::V45, &twenty_nodes()), Watcher::default());
     watcher.play(&mut world, Fault::Crashing, &["node-4"]);
-    for _ in 0..3 {
+    for down_s in [20, 35, 60] {
         world.kill(&name("node-4"));
-        watcher.run(&mut world, 35);
+        watcher.run(&mut world, down_s);
         assert_eq!(told(&mut world).2, [SamplerKeepsRestarting::CODE]);
         watcher.restart(&mut world, &["node-4"]);
     }

@@ -77,8 +77,9 @@ fn full_disk(seed: u64) -> Vec<String> {
     let mut site = Site::start(seed, &mut dice, &yaml);
     let since_us = site.world.now_us();
     set_full(&mut site.world, store, true);
-    // Two of the nodes owe a window within 71 intervals.
-    let notice_s = 30 + 72 * site.interval_s;
+    // One node owes a window within 143 intervals.
+    let nodes = site.world.sets_on(&name(store)).iter().filter(|set| set.ends_with("meminfo")).count() as u64;
+    let notice_s = 30 + (143 / nodes.max(1) + 3) * site.interval_s;
     site.run(notice_s + dice.roll(20..200));
     set_full(&mut site.world, store, false);
     // The simulated rows are as short as a row can be, so a buffer lasts for a quarter of a window.
@@ -101,7 +102,7 @@ fn crashing_plugin(seed: u64) -> Vec<String> {
         nodes.iter().for_each(|node| site.world.restart(node));
         site.run(lifetime_s);
     }
-    let (notice_s, fault_us) = (3 * (lifetime_s + 2 + site.interval_s), since_us..site.world.now_us());
+    let (notice_s, fault_us) = (5 * (lifetime_s + 2 + site.interval_s), since_us..site.world.now_us());
     site.judge(fault_us, notice_s, 2.5)
 }
 

@@ -104,7 +104,8 @@ fn removed_store_is_unloaded_safely_if_no_policy_has_used_it_since_its_reload() 
     let yaml = with_store("name: store_csv, config: { path: /data }", "");
     let mut world = running_world(LdmsVersion::V45, &yaml);
     world.configure(read(&yaml.replace("/data", "/other")));
-    while sent_to_top(&world, Verb::Load, 0) < 2 {
+    let begin_us = world.now_us();
+    while sent_to_top(&world, Verb::Load, begin_us) == 0 {
         world.run_for(10);
     }
     world.refuse(&name("top"), Verb::StrgpAdd);
