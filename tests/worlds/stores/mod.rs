@@ -115,6 +115,7 @@ fn removed_store_is_unloaded_safely_if_no_policy_has_used_it_since_its_reload() 
     world.configure(read(yaml.split_once("  store:").unwrap().0));
     world.accept(&name("top"));
     world.run_for(20 * SECOND_US);
-    assert_eq!((sent_to_top(&world, Verb::Term, 0), problems(&world)), (2, vec![]));
+    // The store twice, and its write meter.
+    assert_eq!((sent_to_top(&world, Verb::Term, 0), problems(&world)), (3, vec![]));
     world.skip_convergence_check();
 }
