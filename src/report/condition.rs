@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::catalog::meaning::Alarm;
 use super::code::Code;
 use super::details::Details;
 use super::event::{ClusterEvent, join_sentences};
@@ -123,8 +122,7 @@ impl Condition {
         ClusterEvent {
             code: self.code.clone(),
             is_warning: self.is_warning(),
-            // Only the status of the whole cluster shows whether the fault of a sampler is widespread.
-            is_critical: self.severity == Severity::Critical && self.code.meaning().alarm != Alarm::Sickness,
+            is_critical: self.severity == Severity::Critical,
             what: self.what.clone(),
             advice: self.advice.clone(),
             daemons: self.daemons(),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::catalog::meaning::Alarm;
 use super::{ClusterEvent, Condition, ConditionId};
 use crate::util::NameSet;
 
@@ -46,6 +47,10 @@ impl ConditionLog {
                 events.push(condition.started());
                 self.0.insert(id, Logged { named: condition.daemons(), condition });
             }
+        }
+        for event in &mut events {
+            // Only the status of the whole cluster shows whether the fault of a sampler is widespread.
+            event.is_critical &= event.code.meaning().alarm != Alarm::Sickness;
         }
         events
     }

@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::hold::Hold;
-use super::{Sick, Status, Subscribed};
+use super::{Status, Subscribed};
 use crate::config::model::Exemption;
 use crate::placement::Readiness;
 use crate::report::Moving;
@@ -264,6 +264,22 @@ impl Drained {
     /// Returns what a store did, if only a trial can end its drain.
     pub(crate) fn rest_cause(&self) -> Option<&'static str> {
         self.is_too_slow.then_some("was too slow").or(self.wrote_nothing.then_some("wrote almost nothing"))
+    }
+}
+
+/// The undrained samplers of a group that keep restarting, or have a plugin that is hung, blocked or stopped.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Sick {
+    #[serde(with = "serde_hostlist")]
+    pub samplers: NameSet,
+    /// Their names in the group.
+    #[serde(with = "serde_hostlist")]
+    pub producers: NameSet,
+}
+
+impl Sick {
+    pub(super) fn is_empty(&self) -> bool {
+        self.samplers.is_empty()
     }
 }
 

@@ -27,7 +27,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 pub use exempted::Exempted;
-pub use group::{AgeBucket, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, UncollectedReason};
+pub use group::{AgeBucket, Aggregator, DaemonState, Drained, Group, Newest, Sick, Uncollected, UncollectedReason};
 pub use hold::Hold;
 pub use join::PeerStatus;
 pub use lacks::lacks;
@@ -35,7 +35,6 @@ pub use refusal::Refusal;
 pub use restarts::Restarts;
 pub use rollout::Rollout;
 use serde::{Deserialize, Serialize};
-pub use sick_samplers::Sick;
 pub use status_log::StatusLog;
 pub use subscriptions::{Arrivals, Subscribed, SubscriptionKind};
 pub use upgrades::{RunningVersion, VersionCaveat};

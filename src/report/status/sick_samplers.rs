@@ -3,24 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use serde::{Deserialize, Serialize};
-
 use super::{Group, Status, Uncollected, UncollectedReason};
 use crate::config::model::{Cluster, Plugin};
 use crate::report::Condition;
 use crate::report::catalog::collection::CollectionObstacle;
 use crate::report::catalog::meaning::Alarm;
-use crate::util::{Name, NameSet, serde_hostlist};
-
-/// The undrained samplers of a group that keep restarting, or have a plugin that is hung, blocked or stopped.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct Sick {
-    #[serde(with = "serde_hostlist")]
-    pub samplers: NameSet,
-    /// Their names in the group.
-    #[serde(with = "serde_hostlist")]
-    pub producers: NameSet,
-}
+use crate::util::{Name, NameSet};
 
 /// A number of nodes with a fault, among those that could have it.
 #[derive(Debug, Clone, Copy)]
@@ -32,12 +20,6 @@ pub(super) struct Share {
 impl Share {
     pub(super) fn exceeds(self, percent: u8) -> bool {
         100 * self.faulty > usize::from(percent) * self.all
-    }
-}
-
-impl Sick {
-    pub(super) fn is_empty(&self) -> bool {
-        self.samplers.is_empty()
     }
 }
 
