@@ -8,7 +8,8 @@ const FEW: usize = 3;
 const MANY: usize = 5;
 /// A daemon keeps restarting if so many restarts come within such a time. A repair by hand may well take fewer.
 const LOOPS: [(usize, u64); 2] = [(MANY, 360_000), (FEW, 60_000)];
-/// It has recovered once it has run twice as long as between those restarts, which a backoff does not reach, and this.
+/// A daemon has recovered after running for twice its longest pause between restarts, plus this margin. The sum exceeds
+/// the next delay of a backoff that doubles.
 const RECOVERY_MARGIN_MS: u64 = 10_000;
 
 /// The latest restarts of a daemon. The checkpoint stores this. Times are in milliseconds since the epoch.

@@ -37,7 +37,7 @@ const SHORTFALL: u64 = 4;
 #[derive(Debug, Default)]
 pub(super) struct UnwrittenRows(BTreeMap<Name, Account>);
 
-/// What the latest window of a store has shown.
+/// Whether a store wrote enough bytes in its latest window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Writing {
     /// No window has failed since this time.
@@ -84,7 +84,7 @@ struct Start {
     written: u64,
 }
 
-/// What a survey shows about the CSV stores of a group.
+/// The result of checking the CSV stores of a group: their lost sets, the events to log, and the next queries.
 #[derive(Default)]
 pub(super) struct Audit {
     pub(super) missing: Vec<Missing>,
@@ -92,7 +92,7 @@ pub(super) struct Audit {
     pub(super) inquiries: Vec<(Name, Inquiry)>,
 }
 
-/// What a survey knows about a group.
+/// The inputs of an audit: the results of one survey of a group.
 pub(super) struct Listing<'a> {
     pub(super) state: &'a ClusterState,
     pub(super) group: &'a Name,
