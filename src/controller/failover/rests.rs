@@ -1,4 +1,4 @@
-//! Decides for how long a store gets no producers that cannot keep up, or writes almost nothing.
+//! Decides how long a store rests without producers after it was too slow, or wrote almost nothing.
 //!
 //! An idle store shows neither fault, so only a trial with producers shows that it has recovered.
 
