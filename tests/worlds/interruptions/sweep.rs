@@ -1,9 +1,11 @@
 //! Runs one change with each interruption, and compares the results.
 
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 use maestro::ldmsd::{Attribute, Verb};
 use maestro::util::Name;
+use regex::Regex;
 use serde_json::Value;
 
 use crate::harness::judgement::{Class, Judgement, Rule};
@@ -147,7 +149,10 @@ fn accepted_options(world: &World, daemon: &Name, plugin: &str) -> Vec<String> {
     let own: Vec<_> = executed.filter(|command| command.get(Attribute::Name) == Some(plugin)).collect();
     let since_load = own.rsplit(|command| command.verb == Verb::Load).next().unwrap_or_default();
     let configs = since_load.iter().filter(|command| command.verb == Verb::Config);
-    let mut options: Vec<String> = configs.map(|command| command.get(Attribute::String).unwrap().to_owned()).collect();
+    // The write meter's set is named after the second in which it was configured.
+    static METER_TIME: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"/\d+/maestro_dstat").unwrap());
+    let timeless = |options: &str| METER_TIME.replace(options, "/TIME/maestro_dstat").into_owned();
+    let mut options: Vec<String> = configs.map(|command| timeless(command.get(Attribute::String).unwrap())).collect();
     if plugin.starts_with("store") && !options.iter().any(|each| each.contains("container=")) {
         // A store that accepts a further `config` replaces its options.
         options.drain(..options.len().saturating_sub(1));
