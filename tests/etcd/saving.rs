@@ -13,7 +13,15 @@ async fn saved_configuration_loads_unchanged() {
     let saved = save(&store, "orion", &samplers("node-2")).await;
     assert_eq!(
         saved,
-        SaveReport { added: 5, changed: 0, removed: 0, unchanged: 0, revision: saved.revision, edition: None }
+        SaveReport {
+            added: 5,
+            changed: 0,
+            removed: 0,
+            unchanged: 0,
+            revision: saved.revision,
+            edition: None,
+            found: None
+        }
     );
     assert_eq!(load(&store, "orion").await, Snapshot { tree: Arc::new(samplers("node-2")), revision: saved.revision });
 
@@ -62,7 +70,15 @@ async fn only_changed_keys_are_written() {
     let report = save(&store, "orion", &second).await;
     assert_eq!(
         report,
-        SaveReport { added: 1, changed: 1, removed: 1, unchanged: 3, revision: report.revision, edition: None }
+        SaveReport {
+            added: 1,
+            changed: 1,
+            removed: 1,
+            unchanged: 3,
+            revision: report.revision,
+            edition: None,
+            found: None
+        }
     );
     assert_eq!(*load(&store, "orion").await.tree, second);
 

@@ -20,11 +20,11 @@ aggregators:
 ";
 
 /// A running `maestro_ctrl`, and the file that captures its output.
-struct Running(Process, PathBuf);
+pub(crate) struct Running(pub(crate) Process, PathBuf);
 
 impl Running {
     /// Starts `maestro_ctrl`. If `at_terminal` is set, runs it on a pseudo-terminal and types that answer.
-    fn start(site: &Site, arguments: &str, at_terminal: Option<&str>) -> Running {
+    pub(crate) fn start(site: &Site, arguments: &str, at_terminal: Option<&str>) -> Running {
         let line = format!("'{}' --cluster etcd.yaml {arguments}", env!("CARGO_BIN_EXE_maestro_ctrl"));
         let output = (1..).map(|n| site.path(&format!("ctrl-{n}.log"))).find(|path| !path.exists()).unwrap();
         let file = std::fs::File::create(&output).unwrap();
@@ -40,11 +40,11 @@ impl Running {
         Running(Process::start(&mut command, "on Debian: apt-get install bsdutils"), output)
     }
 
-    fn output(&self) -> String {
+    pub(crate) fn output(&self) -> String {
         std::fs::read_to_string(&self.1).unwrap()
     }
 
-    async fn ends_with(&mut self, code: i32) -> String {
+    pub(crate) async fn ends_with(&mut self, code: i32) -> String {
         assert_eq!(self.0.exit_code_within(TIMEOUT).await, Some(code), "{}", self.output());
         self.output()
     }

@@ -1,9 +1,14 @@
-//! The commands of a pipeline: `check --strict` and `diff OLD NEW` without a cluster, and `load --wait` with one.
+//! The commands of a pipeline: `check --strict` and `diff OLD NEW` without a cluster, and `load --wait` or
+//! `load --atomic` with one.
 
+use maestro::simulation::testbed::eventually;
+
+use crate::interrupted_loading::Running;
 use crate::sandbox::Sandbox;
-use crate::site::{SLOWER, Site, WITH_ETCD};
+use crate::site::{MISTYPED, SLOWER, Site, TIMEOUT, WITH_ETCD};
 
 const LOAD: &str = "load cluster.yaml --cluster etcd.yaml --wait";
+const ATOMIC: &str = "load cluster.yaml --cluster etcd.yaml --atomic";
 const UNKNOWN_PLUGIN: (&str, &str) = ("loadavg: { name: loadavg", "loadavg: { name: nonesuch");
 
 fn site_yaml(names: &str, auth: &str, subscription: &str) -> String {
@@ -101,7 +106,10 @@ async fn wait_fails_for_a_missing_plugin_and_accepts_the_rollback() {
         load.code == Some(1) && load.stderr.contains("new problem") && load.stderr.contains("nonesuch"),
         "{load:?}"
     );
-    site.ctrl_ok("rollback --wait --cluster etcd.yaml");
+    assert!(load.stderr.contains("run `maestro_ctrl rollback 1`"), "{load:?}");
+    let retry = site.ctrl(LOAD);
+    assert!(retry.code == Some(1) && retry.stderr.contains("nonesuch"), "{retry:?}");
+    site.ctrl_ok("rollback 1 --wait --cluster etcd.yaml");
 }
 
 #[tokio::test]
@@ -138,4 +146,139 @@ async fn wait_accepts_other_metrics_that_bypass_the_container() {
     site.write("cluster.yaml", &[("{ schema: meminfo }", "{ schema: meminfo, metrics: MemFree }")]);
     site.ctrl_ok(LOAD);
     maestro.until_condition("CONTAINER_BYPASSED").await;
+}
+
+#[test]
+fn strict_diff_fails_only_for_a_removal_that_a_load_would_refuse() {
+    let site = Site::without_daemons();
+    site.write("old.yaml", &[]);
+    site.write("slower.yaml", &[SLOWER]);
+    site.write("small.yaml", &MISTYPED);
+    for (arguments, code) in [
+        ("small.yaml", 0),
+        ("small.yaml --exit-code", 2),
+        ("small.yaml --strict", 1),
+        ("small.yaml --strict --max-removed 100", 0),
+        ("slower.yaml --strict", 0),
+    ] {
+        assert_eq!(site.ctrl(&format!("diff old.yaml {arguments}")).code, Some(code), "{arguments}");
+    }
+}
+
+#[test]
+fn check_notes_a_level_beyond_the_sizing_rule() {
+    let sandbox = Sandbox::new();
+    let plugins = "{ name: meminfo, interval: 1s }, { name: vmstat, interval: 1s }";
+    for (aggregators, updater, next, needed) in [
+        (3, "", "", Some(4)),
+        (4, "", "", None),
+        (3, ", sets: [ { regex: vmstat, field: schema } ]", "", None),
+        (3, ", offset: 100ms", ", offset: 400ms", None),
+    ] {
+        let yaml = format!(
+            "daemons:
+  - {{ names: &n 'cn[1-3000]', hosts: *n, endpoints: &e [ {{ ports: 411, maestro_comm: true, auth: munge }} ] }}
+  - {{ names: &a 'agg[1-{aggregators}]', hosts: *a, endpoints: *e }}
+  - {{ names: &t 'top[1-4]', hosts: *t, endpoints: *e }}
+samplers: [ {{ daemons: *n, plugins: [ {plugins} ] }} ]
+aggregators:
+  - {{ daemons: *a, peers: [ {{ daemons: *n, updaters: [ {{ interval: 1s{updater} }} ] }} ] }}
+  - {{ daemons: *t, peers: [ {{ daemons: *a, updaters: [ {{ interval: 1s{next} }} ] }} ] }}
+"
+        );
+        sandbox.write("c.yaml", yaml);
+        let run = sandbox.run("maestro_ctrl check --strict c.yaml");
+        assert_eq!(run.code, Some(0), "{run:?}");
+        assert_eq!(run.stderr.matches("per second").count(), usize::from(needed.is_some()), "{run:?}");
+        assert!(needed.is_none_or(|count| run.stderr.contains(&format!("the group {count} aggregators"))), "{run:?}");
+    }
+}
+
+#[tokio::test]
+async fn atomic_load_changes_nothing_if_it_is_refused() {
+    let site = Site::start().await;
+    let _etcd = site.start_etcd().await;
+    site.load();
+    let refused = |edits: &[(&str, &str)], cause: &str| {
+        site.write("cluster.yaml", edits);
+        let load = site.ctrl(ATOMIC);
+        assert!(load.code == Some(1) && load.stderr.contains(cause), "{load:?}");
+        assert_eq!(site.ctrl_json("history --json --cluster etcd.yaml").as_array().unwrap().len(), 1);
+    };
+    let quicker = ("name: loadavg, interval: 1s", "name: loadavg, interval: 500ms");
+    refused(&[quicker], "no maestro is running");
+
+    let mut maestro = site.maestro(&WITH_ETCD);
+    maestro.until_healthy().await;
+    refused(&MISTYPED, "exceeds the limit");
+    site.ctrl_ok("pause sampler-2 --cluster etcd.yaml");
+    maestro.until("sampler-2 is paused", |status| !status.paused.is_empty()).await;
+    refused(&[quicker], "the paused sampler-2");
+
+    site.write("cluster.yaml", &[("container: all, schema: loadavg", "container: more, schema: loadavg")]);
+    site.ctrl_ok(ATOMIC);
+}
+
+#[tokio::test]
+async fn atomic_load_restores_the_previous_configuration_after_a_failure_or_a_timeout() {
+    let site = Site::start().await;
+    let _etcd = site.start_etcd().await;
+    site.load();
+    let mut maestro = site.maestro(&WITH_ETCD);
+    maestro.until_healthy().await;
+    let first = site.ctrl_ok("dump --cluster etcd.yaml");
+
+    site.write("cluster.yaml", &[UNKNOWN_PLUGIN]);
+    let load = site.ctrl(ATOMIC);
+    assert_eq!(load.code, Some(1), "{load:?}");
+    for text in ["nonesuch", "Configuration 1 is restored as 3, and its samples arrive", "node-seconds"] {
+        assert!(load.stderr.contains(text), "{load:?}");
+    }
+    let history = site.ctrl_ok("history --cluster etcd.yaml");
+    assert!(history.contains("rollback to 1, reason: configuration 2 has failed: the change has brought"), "{history}");
+
+    site.write("cluster.yaml", &[SLOWER]);
+    let load = site.ctrl(&format!("{ATOMIC} --timeout 3s"));
+    assert!(load.code == Some(1) && load.stderr.contains("gave up after 3s"), "{load:?}");
+    assert_eq!(site.ctrl_ok("dump --cluster etcd.yaml"), first);
+}
+
+#[tokio::test]
+async fn wait_ends_without_a_rollback_if_it_is_replaced_or_interrupted() {
+    let site = Site::start().await;
+    let _etcd = site.start_etcd().await;
+    site.load();
+    let mut maestro = site.maestro(&WITH_ETCD);
+    maestro.until_healthy().await;
+    let waiting = async |edits: &[(&str, &str)]| {
+        site.write("cluster.yaml", edits);
+        let load = Running::start(&site, "load cluster.yaml --atomic", None);
+        eventually("it is stored", TIMEOUT, async || load.output().contains("saved to etcd").then_some(())).await;
+        load
+    };
+
+    let mut load = waiting(&[SLOWER]).await;
+    site.ctrl_ok("drain sampler-3 --cluster etcd.yaml");
+    site.ctrl_ok("load cluster.yaml --cluster etcd.yaml --max-removed 50");
+    eventually("it watches", TIMEOUT, async || load.output().contains("Watching").then_some(())).await;
+    site.write("cluster.yaml", &[]);
+    site.ctrl_ok("load cluster.yaml --cluster etcd.yaml");
+    let output = load.ends_with(1).await;
+    assert!(output.contains("replaced by configuration 3") && !output.contains("rollback"), "{output}");
+
+    let mut load = waiting(&[SLOWER]).await;
+    load.0.signal("INT");
+    let output = load.ends_with(1).await;
+    assert!(output.contains("Configuration 4 stays loaded") && output.contains("rollback 3`"), "{output}");
+}
+
+#[tokio::test]
+async fn first_atomic_load_has_nothing_to_restore() {
+    let site = Site::start().await;
+    let _etcd = site.start_etcd().await;
+    let mut maestro = site.maestro(&["--cluster", "etcd.yaml", "--prefix", "cluster"]);
+    maestro.until_condition("CONFIG_MISSING").await;
+    site.write("cluster.yaml", &[UNKNOWN_PLUGIN]);
+    let load = site.ctrl(ATOMIC);
+    assert!(load.code == Some(1) && load.stderr.contains("nothing to restore"), "{load:?}");
 }

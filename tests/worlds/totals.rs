@@ -30,6 +30,8 @@ const RANDOM_TESTS: &[fn()] = &[
     failover::restarts::random_worlds_with_restarting_levels_converge,
     failover::standby::random_worlds_with_standbys_converge_without_loss,
     high_availability::random_faults::random_worlds_with_three_instances_converge_without_loss,
+    reporting::loads::result_of_a_load_agrees_with_the_rows_of_a_small_cluster,
+    reporting::loads::result_of_a_load_agrees_with_the_rows_of_20000_sets,
     reporting::status::uncollected_producers_are_reported_and_no_others,
     reporting::truth::status_agrees_with_the_stored_rows,
     reporting::truth::steady_losses::steady_losses_are_reported_as_the_rows_show_them,

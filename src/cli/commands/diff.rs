@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use anstyle::{AnsiColor, Style};
+use anyhow::ensure;
 use clap::Args;
 use serde::Serialize;
 
@@ -41,7 +42,7 @@ pub struct DiffArguments {
 
     /// Query the running daemons, and show what a maestro that starts now without saved state would change on them.
     /// Needs neither etcd nor a running maestro
-    #[arg(long, conflicts_with_all = ["verbose", "max_removed"])]
+    #[arg(long, conflicts_with_all = ["verbose", "max_removed", "strict"])]
     pub live: bool,
 
     #[command(flatten)]
@@ -66,6 +67,10 @@ pub(super) struct DiffOptions {
     /// Preview a load with this --max-removed [default: 25]
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=100))]
     pub(super) max_removed: Option<u8>,
+
+    /// Exit with status 1 if the change removes more than --max-removed allows
+    #[arg(long)]
+    pub(super) strict: bool,
 }
 
 impl DiffOptions {
@@ -135,6 +140,7 @@ enum KeyEdit {
 /// - The YAML file cannot be read or is invalid, or its cluster in etcd is ambiguous.
 /// - etcd cannot be read, or holds an incomplete configuration.
 /// - maestro runs without etcd, and its copy of the configuration cannot be read.
+/// - The change removes too much, and `--strict` is given.
 pub async fn diff(selection: &Selection, arguments: &DiffArguments) -> anyhow::Result<ExitCode> {
     let options = arguments.options;
     let cluster = cli::read_cluster(selection.yaml()?)?;
@@ -154,7 +160,7 @@ pub async fn diff(selection: &Selection, arguments: &DiffArguments) -> anyhow::R
 /// Like [`diff`], but as if a running maestro had the selected file, and `new` were loaded.
 ///
 /// # Errors
-/// A file cannot be read or is invalid.
+/// A file cannot be read or is invalid, or `--strict` rejects a removal.
 pub fn diff_files(selection: &Selection, new: &Path, arguments: &DiffArguments) -> anyhow::Result<ExitCode> {
     let old = selection.yaml()?;
     let active = ActiveConfiguration {
@@ -203,7 +209,9 @@ fn print_report(active: &ActiveConfiguration, cluster: &Cluster, options: DiffOp
         errln!("{name}: no maestro is registered, so the daemons may differ from etcd. Check them with `diff --live`");
     }
     if let Some(removal) = &report.large_removal {
-        errln!("{name}: {}", large_removal_message(removal, active.max_removed, active.advice));
+        let message = large_removal_message(removal, active.max_removed, active.advice);
+        ensure!(!options.strict, "{name}: {message}, and give `diff` the option --max-removed 100");
+        errln!("{name}: {message}");
     }
     Ok(options.exit_status(report.has_changes))
 }

@@ -13,7 +13,7 @@ use crate::report::now_ms;
 use crate::util::Name;
 use crate::util::time::millis;
 
-const MAX_REASON_CHARACTERS: usize = 200;
+pub(super) const MAX_REASON_CHARACTERS: usize = 200;
 
 #[derive(Debug, Clone, Args)]
 pub(super) struct ExemptionOptions {

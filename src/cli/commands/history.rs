@@ -8,14 +8,14 @@ use serde::Serialize;
 
 use super::Selection;
 use super::diff::{DiffOptions, diff_in_etcd};
-use super::load::{LARGE_ROLLBACK_ADVICE, origin, removal_objection, save};
+use super::load::{LARGE_ROLLBACK_ADVICE, removal_objection};
 use super::printing::{json, print};
-use super::rollout::WaitOptions;
+use super::rollout::{self, WaitOptions};
+use super::saving::{origin, read_earlier};
 use crate::cli::output::outln;
 use crate::cli::selection::{self, EtcdTarget};
 use crate::config::model::Cluster;
-use crate::config::parse;
-use crate::config_store::{Edition, EditionDraft, Origin, SaveOptions, layout};
+use crate::config_store::{Edition, EditionDraft, Origin, SaveOptions};
 use crate::dry_run::impact::summarize;
 use crate::report::utc;
 use crate::runtime::{HistoryEntry, read_command_history};
@@ -142,19 +142,14 @@ pub(crate) struct RollbackArguments {
 /// `--max-removed` allows, it cannot be saved, or `--wait` fails.
 pub(crate) async fn rollback(selection: &Selection, arguments: &RollbackArguments) -> anyhow::Result<ExitCode> {
     let target = selection::for_rollback(selection).await?;
-    let EtcdTarget { store, prefix, .. } = &target;
+    let prefix = &target.prefix;
     let all = editions(&target).await?;
     let edition = select_edition(&all, arguments.number)?;
-    let yaml = store.yaml(prefix, edition.number).await?.with_context(|| {
-        format!(
-            "cannot roll back to configuration {}, because etcd does not have its YAML. Load the original file instead",
-            edition.number
-        )
-    })?;
-    let cluster = parse_stored_yaml(edition, &yaml)?;
+    let (yaml, cluster) = read_earlier(&target, edition.number).await?;
     let RollbackArguments { verbose, json, exit_code, max_removed, .. } = *arguments;
     if arguments.diff {
-        return diff_in_etcd(&target, &cluster, DiffOptions { verbose, json, exit_code, max_removed }).await;
+        return diff_in_etcd(&target, &cluster, DiffOptions { verbose, json, exit_code, max_removed, strict: false })
+            .await;
     }
     outln!("{prefix}: rolling back to configuration {}, loaded {}", edition.number, describe_origin(&edition.origin));
     let origin = Origin { file: edition.origin.file.clone(), back_to: Some(edition.number), ..origin() };
@@ -164,9 +159,8 @@ pub(crate) async fn rollback(selection: &Selection, arguments: &RollbackArgument
     let limit = max_removed.unwrap_or(100);
     let objection = |before: &Cluster| removal_objection(before, &cluster, limit, LARGE_ROLLBACK_ADVICE);
     let objection = max_removed.map(|_| &objection as _);
-    let terms = SaveOptions { objection, max_removed: Some(limit), draft: Some(&draft) };
-    let wait = arguments.wait.begin(&target, &cluster).await;
-    save(store, prefix, &layout::write(&cluster), terms, wait).await?;
+    let terms = SaveOptions { objection, max_removed: Some(limit), ..SaveOptions::default() };
+    rollout::apply(&target, &draft, terms, arguments.wait.mode(false)).await?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -183,13 +177,4 @@ pub(super) fn select_edition(editions: &[Edition], number: Option<u32>) -> anyho
         bail!("configuration {number} is not in the history (available: {})", numbers.join(", "));
     };
     Ok(edition)
-}
-
-/// Parses the YAML of a stored configuration, which a later release of maestro may reject. Errors are reported without
-/// their source lines, which may contain secrets.
-fn parse_stored_yaml(edition: &Edition, yaml: &str) -> anyhow::Result<Cluster> {
-    let (cluster, mut diagnostics) = parse::read_cluster(&format!("configuration {}", edition.number), yaml);
-    diagnostics.retain(|diagnostic| diagnostic.severity == parse::DiagnosticLevel::Error);
-    diagnostics.iter_mut().for_each(|diagnostic| diagnostic.excerpt.clear());
-    cluster.with_context(|| parse::report(&diagnostics))
 }

@@ -1,22 +1,17 @@
 //! Loads a cluster into etcd, the main job of `maestro_ctrl`.
 
-use anyhow::bail;
 use clap::Args;
-use tokio::signal::unix::{SignalKind, signal};
 
 use super::Selection;
 use super::exemption_options::parse_reason;
-use super::printing::Bar;
-use super::rollout::{Wait, WaitOptions};
+use super::rollout::{self, WaitOptions};
+use super::saving::origin;
 use crate::cli;
-use crate::cli::output::{errln, outln};
 use crate::cli::selection;
 use crate::config::model::{Cluster, DEFAULT_MAX_REMOVED_PERCENT, Removal};
 use crate::config::parse::{ClusterFile, Purpose};
-use crate::config_store::{Edition, EditionDraft, EtcdStore, Origin, SaveOptions, Tree, layout};
+use crate::config_store::{EditionDraft, Origin, SaveOptions};
 use crate::dry_run::impact::summarize;
-use crate::report::now_ms;
-use crate::util::words::pluralize;
 
 /// The options of `maestro_ctrl load`.
 #[derive(Debug, Clone, Args)]
@@ -29,6 +24,10 @@ pub struct LoadArguments {
     /// The reason, such as the ID of a commit, shown in the history (at most 200 characters)
     #[arg(long, value_name = "TEXT", value_parser = parse_reason)]
     reason: Option<String>,
+
+    /// Like --wait, but restore the previous configuration if the change fails or the time is over
+    #[arg(long, group = "waiting")]
+    atomic: bool,
 
     #[command(flatten)]
     wait: WaitOptions,
@@ -43,14 +42,13 @@ pub struct LoadArguments {
 /// # Errors
 /// The YAML file is unreadable or invalid, it removes too much, it duplicates a cluster that etcd has under another
 /// name, the write fails, or a signal interrupts it. Readers of etcd then still see the previous configuration. With
-/// `--wait`, also if the configuration does not take effect.
+/// `--wait` or `--atomic`, also if the configuration does not take effect.
 pub async fn load(selection: &Selection, arguments: &LoadArguments) -> anyhow::Result<()> {
     let max_removed = arguments.max_removed;
     let ldms_config = selection.yaml()?;
     let file = cli::read_cluster_file(ldms_config, Purpose::Run)?;
     cli::print_warnings(ldms_config, &file);
     let ClusterFile { cluster, text: yaml, .. } = file;
-    let tree = layout::write(&cluster);
     let limit = max_removed.unwrap_or(DEFAULT_MAX_REMOVED_PERCENT);
     let objection = |before: &Cluster| removal_objection(before, &cluster, limit, LARGE_REMOVAL_ADVICE);
     let path = std::path::absolute(ldms_config).unwrap_or_else(|_| ldms_config.to_owned());
@@ -59,14 +57,8 @@ pub async fn load(selection: &Selection, arguments: &LoadArguments) -> anyhow::R
     let target = selection::for_loading(selection, &cluster).await?;
     let is_maestro_running = target.has_instances().await;
     let draft = EditionDraft { origin, yaml: &yaml, cluster: &cluster, is_maestro_running, summarize };
-    let terms = SaveOptions { objection: Some(&objection), max_removed, draft: Some(&draft) };
-    let wait = arguments.wait.begin(&target, &cluster).await;
-    save(&target.store, &target.prefix, &tree, terms, wait).await
-}
-
-/// Returns the time and author, for the history, of a configuration that the current user loads now.
-pub(super) fn origin() -> Origin {
-    Origin { at_ms: now_ms(), by: Some(cli::operator()), ..Origin::default() }
+    let terms = SaveOptions { objection: Some(&objection), max_removed, ..SaveOptions::default() };
+    rollout::apply(&target, &draft, terms, arguments.wait.mode(arguments.atomic)).await
 }
 
 /// The advice on how to confirm a load that exceeds the limit on removals.
@@ -86,46 +78,4 @@ pub(super) fn large_removal_message(removal: &Removal, max_removed: u8, advice: 
     format!(
         "this change would remove {removal}, which exceeds the limit of {max_removed}%. If that is intended, {advice}"
     )
-}
-
-/// Saves `tree` as the configuration under `prefix`, and prints what has changed in the cluster and in etcd.
-///
-/// # Errors
-/// `terms` reject the change, the write or the wait fails, or SIGINT or SIGTERM interrupts them.
-pub(super) async fn save(
-    store: &EtcdStore,
-    prefix: &str,
-    tree: &Tree,
-    terms: SaveOptions<'_>,
-    wait: Option<Wait<'_>>,
-) -> anyhow::Result<()> {
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut stop = async || {
-        tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-        }
-    };
-    let bar = Bar::new();
-    let saving = store.save_with_options(prefix, tree, terms, |progress| bar.show(&progress), stop());
-    let report = bar.show_if_slow(saving).await?;
-    match &report.edition {
-        Some(Edition { number, summary, .. }) => {
-            errln!("{prefix}: loaded as configuration {number}: {}", summary.replace('\n', "\n  "));
-        }
-        None => errln!("{prefix}: the configuration is unchanged"),
-    }
-    errln!(
-        "{prefix}: {} changed, {} added, {} removed",
-        pluralize(report.changed, "key"),
-        report.added,
-        report.removed
-    );
-    outln!("LDMS cluster configuration saved to etcd cluster.");
-    let Some(wait) = wait else { return Ok(()) };
-    tokio::select! {
-        outcome = wait.finish(report.revision) => outcome,
-        () = stop() => bail!("interrupted. The configuration is stored, and maestro continues to apply it"),
-    }
 }

@@ -22,7 +22,8 @@ mod pause;
 mod plan;
 mod printing;
 mod report;
-mod rollout;
+pub mod rollout;
+mod saving;
 mod status;
 
 pub use check::{CheckArguments, check};

@@ -9,6 +9,9 @@ use super::{AggregatorGroup, Cluster, Plugin, Relations, UpdaterMode};
 use crate::util::Name;
 use crate::util::time::micros;
 
+/// `load --wait` does not await the samples of longer intervals.
+pub(crate) const MAX_AWAITED_INTERVAL: Duration = Duration::from_mins(2);
+
 /// The pace of a group's fastest metric sets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pace {

@@ -29,6 +29,8 @@ pub struct SaveReport {
     pub revision: i64,
     /// The entry that the save has added to the history, if any.
     pub edition: Option<Edition>,
+    /// The number of the edition that was current before the save, if the save has a draft.
+    pub found: Option<u32>,
 }
 
 /// A check that receives the current cluster, and returns a reason if the new configuration must not replace it. An
@@ -40,6 +42,8 @@ pub(crate) type SaveCheck<'a> = dyn Fn(&Cluster) -> Option<String> + Sync + 'a;
 pub struct SaveOptions<'a> {
     /// A check that can reject the save.
     pub objection: Option<&'a SaveCheck<'a>>,
+    /// The number of the edition that must be current. Needs a `draft`.
+    pub replaces: Option<u32>,
     /// The percentage of a running maestro's configuration that the new one may remove, if the operator specified it.
     /// If set, `last_updated` is written even when nothing differs, so that every instance is notified.
     pub max_removed: Option<u8>,
@@ -124,6 +128,12 @@ async fn write_difference(
     options: SaveOptions<'_>,
     mut on_progress: impl FnMut(Progress) + Send,
 ) -> Result<StagedSave, StoreError> {
+    let editions = if options.draft.is_some() { editions::read(session, keys).await? } else { Vec::new() };
+    let found = editions.first().filter(|newest| newest.is_present).map(|current| current.number);
+    if let Some(expected) = options.replaces.filter(|expected| found != Some(*expected)) {
+        let reason = format!("configuration {expected} is no longer the active one");
+        return Err(StoreError::Objected { prefix: keys.prefix(), reason });
+    }
     let current = read_current(session, keys, Some(&mut *lock), |keys| on_progress(Progress::Reading { keys })).await?;
     let is_cluster_needed = options.objection.is_some() || options.draft.is_some();
     let cluster_of = |tree: &Tree| if is_cluster_needed { layout::read(tree).ok() } else { None };
@@ -150,6 +160,7 @@ async fn write_difference(
         unchanged: current.tree.len() - difference.changed.len() - difference.removed.len(),
         revision: 0,
         edition: None,
+        found,
     };
     if difference.is_empty()
         && options.max_removed.is_none()

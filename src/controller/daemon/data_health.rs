@@ -167,7 +167,7 @@ impl Reconciler {
         self.gate.retries.refusals().find(|(refused, _)| **refused == subject).map(|(_, refusal)| refusal)
     }
 
-    pub(super) fn refused_plugins(&self) -> BTreeSet<Name> {
+    pub(crate) fn refused_plugins(&self) -> BTreeSet<Name> {
         let plugins = self.gate.retries.refusals().filter_map(|(subject, _)| match subject {
             Subject::Plugin(plugin) => Some(plugin.clone()),
             _ => None,

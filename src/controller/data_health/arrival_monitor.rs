@@ -6,6 +6,7 @@
 mod alerts;
 mod comparison;
 mod derived_containers;
+mod evidence;
 mod file_columns;
 mod hidden_sets;
 mod missed_fetches;
@@ -30,6 +31,7 @@ use std::time::Duration;
 
 use self::alerts::Alert;
 use self::comparison::{compare_with_upstream, group_problems, stuck_connections, unsampled_sets};
+use self::evidence::{Surveyed, by_time, lower, with_unproven_plugins};
 use self::file_columns::FileColumns;
 use self::hidden_sets::HiddenSets;
 use self::missed_fetches::MissedFetches;
@@ -40,8 +42,7 @@ use self::undelivered_sets::UndeliveredSets;
 use self::unfetched_sets::UnfetchedSets;
 use self::unstored_samples::UnstoredSamples;
 use self::unwritten_rows::{Listing, UnwrittenRows};
-use crate::config::model::MessagingService;
-use crate::config::model::Routes;
+use crate::config::model::{MAX_AWAITED_INTERVAL, MessagingService, Routes};
 use crate::controller::daemon::{Reconciler, UnreportedSet};
 use crate::controller::data_health::{Cause, Missing, MissingSets, group_by_cause, producer_limits};
 use crate::controller::facts::copies::Columns;
@@ -54,9 +55,10 @@ use crate::ldmsd::Observation;
 use crate::ldmsd::codec::{Counter, MetricList};
 use crate::ldmsd::status::FetchStats;
 use crate::report::DerivedContainer;
+use crate::report::status::Evidence;
 use crate::report::{ClusterEvent, ConditionId, Endings};
 use crate::util::time::{earlier, times};
-use crate::util::{MonoTime, Name, Now};
+use crate::util::{MonoTime, Name, NameSet, Now};
 
 /// The time between two surveys (listings of all sets), for each metric set in the cluster. Listing 3,000 sets takes an
 /// aggregator 5 ms.
@@ -71,6 +73,8 @@ const REQUESTED_INTERVAL_PER_SET: Duration = Duration::from_micros(100);
 const STARTUP_SURVEYS: u32 = 5;
 /// How long after its first survey a new leader may take to notice a problem that was there before.
 const ADOPTION_PERIOD: Duration = Duration::from_secs(8);
+/// After a new configuration or a takeover, surveys are as frequent as requested ones for this time and four intervals.
+const HURRY_TIME: Duration = Duration::from_mins(1);
 /// The time between two queries of an aggregator's store statistics, for each of its sets. A query takes 0.1 ms per
 /// set.
 const STORE_QUERY_INTERVAL_PER_SET: Duration = Duration::from_millis(100);
@@ -83,6 +87,11 @@ pub(crate) struct ArrivalMonitor {
     next_check: MonoTime,
     /// The start of the last survey or, before the first survey, the time of the first poll.
     last_survey_at: Option<MonoTime>,
+    /// The start of the latest survey that has been evaluated.
+    evaluated_survey_at: Option<MonoTime>,
+    hurries_until: MonoTime,
+    /// The daemons that have been seen to work, by the time of [`Evidence`].
+    evidence: BTreeMap<u64, NameSet>,
     /// When a survey is wanted, if the regular one is later.
     requested_at: Option<MonoTime>,
     surveys_started: u32,
@@ -191,6 +200,7 @@ impl ArrivalMonitor {
         let sets = aggregators.iter().map(|(_, daemon)| daemon.view().offered_sets()).sum();
         let earliest = last_survey_at + times(REQUESTED_INTERVAL_PER_SET, sets).max(MIN_INTERVAL);
         let regular = last_survey_at + self.survey_interval(&aggregators, sets);
+        let regular = if earliest < self.hurries_until { regular.min(earliest) } else { regular };
         self.next_check = self.requested_at.map_or(regular, |time| regular.min(time.max(earliest)));
         if now.mono < self.next_check {
             return None;
@@ -264,6 +274,23 @@ impl ArrivalMonitor {
         self.next_check = self.next_check.min(time);
     }
 
+    /// Makes the next surveys early and thorough, because a `load --wait` may be waiting for them.
+    pub(crate) fn hurry(&mut self, state: &ClusterState, now: MonoTime) {
+        let interval = state.planners.keys().map(|group| state.schedule.all_ticked_after(group)).max();
+        self.hurries_until = now + HURRY_TIME + 4 * interval.unwrap_or_default().min(MAX_AWAITED_INTERVAL);
+        self.next_check = self.next_check.min(now + MIN_INTERVAL);
+    }
+
+    /// Returns since when the daemons have been seen to work. `doubted` are those with other unfinished checks.
+    pub(crate) fn evidence(&self, state: &ClusterState, mut doubted: NameSet) -> Vec<Evidence> {
+        doubted.extend(with_unproven_plugins(state, self.alerts().flat_map(|alert| &alert.sets)).cloned());
+        let mut by_time = self.evidence.clone();
+        if !doubted.is_empty() {
+            by_time.entry(0).or_default().append(&mut doubted);
+        }
+        by_time.into_iter().map(|(after_ms, daemons)| Evidence { after_ms, daemons }).collect()
+    }
+
     /// Returns the active alerts about missing metric sets.
     pub(crate) fn alerts(&self) -> impl Iterator<Item = &MissingSets> {
         self.alerts.values().map(|alert| &alert.problem).chain(self.missed_fetches.alerts())
@@ -323,7 +350,8 @@ impl ArrivalMonitor {
         }
         let last_query = self.stores_queried_at.entry(aggregator.clone()).or_insert(MonoTime::ORIGIN);
         let interval = times(STORE_QUERY_INTERVAL_PER_SET, sets);
-        let is_due = now >= *last_query + if is_by_set { interval } else { interval.min(MAX_INTERVAL) };
+        let interval = if is_by_set { interval } else { interval.min(MAX_INTERVAL) };
+        let is_due = now >= *last_query + interval || now < self.hurries_until;
         if is_due {
             *last_query = now;
         }
@@ -340,6 +368,7 @@ impl ArrivalMonitor {
     fn evaluate(&mut self, state: &ClusterState, now: Now) -> Evaluation {
         if std::mem::take(&mut self.has_adopted) {
             self.unseen_until = now.mono + ADOPTION_PERIOD;
+            self.hurry(state, now.mono);
         }
         let mut planners: Vec<_> = state.planners.iter().collect();
         planners.sort_by_key(|(group, _)| state.site.relations.level_of(group));
@@ -351,6 +380,8 @@ impl ArrivalMonitor {
         let mut arrived = BTreeMap::new();
         let (mut intakes, mut findings) = (Vec::new(), BTreeMap::new());
         let mut missing_by_group = Vec::new();
+        // The samplers and aggregators about which the next survey may have news.
+        let mut doubted = NameSet::default();
         let (mut changed_columns, mut refusing_policies) = (Vec::new(), Vec::new());
         let (mut events, mut inquiries) = (Vec::new(), Vec::new());
         for (group, planner) in planners {
@@ -374,7 +405,9 @@ impl ArrivalMonitor {
             arrived.insert(group, here.arrived);
             changed_columns.extend(here.changed_columns);
             refusing_policies.extend(here.refusing_policies);
-            here.missing.extend(self.hidden_sets.find(state, group, now.mono));
+            let (hidden, possibly_hidden) = self.hidden_sets.find(state, group, now.mono);
+            here.missing.extend(hidden);
+            doubted.extend(possibly_hidden.into_iter().map(|set| set.sampler));
             missing_by_group.push((group, planner, here.missing));
         }
         let explained = missing_by_group.iter().flat_map(|(.., missing)| missing).map(|each| Arc::clone(&each.set));
@@ -386,7 +419,10 @@ impl ArrivalMonitor {
         for (group, planner, mut missing) in missing_by_group {
             missing.extend(undelivered.extract_if(.., |(collecting, _)| *collecting == group).map(|(_, set)| set));
             missing.retain_mut(|set| {
-                !unchecked.concerns(state, group, set) && self.confirm(set, &previous_suspects, now.mono)
+                let is_confirmed =
+                    !unchecked.concerns(state, group, set) && self.confirm(set, &previous_suspects, now.mono);
+                doubted.extend((!is_confirmed).then(|| set.sampler.clone()));
+                is_confirmed
             });
             stuck.extend(stuck_connections(state, &missing));
 
@@ -420,7 +456,12 @@ impl ArrivalMonitor {
         let alerts_changed = had_alerts || self.alerts().next().is_some();
         let recovered_at = self.last_evaluated_at.midpoint(now.mono);
         events.extend(self.file_columns.update(state, &intakes));
-        inquiries.extend(self.policy_facts.inquiries(state, &intakes, now.mono));
+        let of_policies = self.policy_facts.inquiries(state, &intakes, now.mono);
+        let brings_news =
+            |inquiry: &Inquiry| matches!(inquiry, Inquiry::LookUp { .. } | Inquiry::RecordFirstDigest { .. });
+        doubted.extend(of_policies.iter().filter(|(_, inquiry)| brings_news(inquiry)).map(|(store, _)| store.clone()));
+        inquiries.extend(of_policies);
+        self.record_evidence(state, &routes, &arrived, &doubted, now);
         events.extend(self.unfetched_sets.update(state, &arrived, recovered_at, self.unseen_until, now));
         events.extend(self.unstored_samples.update(state, &arrived, recovered_at, self.unseen_until, now));
         let groups_to_replan = self.replace_limits(state, limits);
@@ -443,6 +484,34 @@ impl ArrivalMonitor {
             containers,
             refusing_policies,
         }
+    }
+
+    fn record_evidence(
+        &mut self,
+        state: &ClusterState,
+        routes: &Routes<'_>,
+        arrived: &BTreeMap<&Name, ArrivedSets>,
+        doubted: &NameSet,
+        now: Now,
+    ) {
+        let previous_survey_at = std::mem::replace(&mut self.evaluated_survey_at, self.last_survey_at);
+        let read_now = self.stores_queried_at.iter().filter(|(_, time)| Some(**time) >= self.last_survey_at);
+        let stores = read_now.filter_map(|(store, _)| state.daemons.get(store));
+        let unstored = stores.flat_map(|store| store.copies().maybe_unstored());
+        let surveyed = Surveyed {
+            state,
+            routes,
+            arrived,
+            reported: self.alerts().flat_map(|alert| &alert.sets).map(|missing| &*missing.set).collect(),
+            doubted: unstored.chain(self.undelivered_sets.suspects()).map(|set| &**set).collect(),
+        };
+        let mut times = surveyed.times_of_samplers();
+        let aggregators = state.planners.keys().flat_map(|group| state.members(group));
+        let others = aggregators.map(|aggregator| (aggregator, previous_survey_at)).chain(self.unwritten_rows.times());
+        for (daemon, time) in others.chain(doubted.iter().map(|daemon| (daemon, None))) {
+            lower(&mut times, daemon, time);
+        }
+        self.evidence = if previous_survey_at.is_some() { by_time(times, now) } else { BTreeMap::new() };
     }
 
     /// Returns whether a set is certainly missing, and records it as a suspect for the next survey if necessary.

@@ -71,6 +71,7 @@ pub(super) fn check_collection(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc
                 sampler: sampler.clone(),
                 previous_sampled_at,
                 since: newest.copy.since,
+                fetched_after: newest.copy.fetched_after,
                 is_by_set_group: is_unselected,
             },
         ));

@@ -91,6 +91,8 @@ pub(crate) struct Arrived {
     pub previous_sampled_at: Option<WallTime>,
     /// When the group was first seen to have its current sample.
     pub since: MonoTime,
+    /// As in [`SetCopy`].
+    pub fetched_after: Option<MonoTime>,
     /// The updaters select the set only through its set group.
     pub is_by_set_group: bool,
 }

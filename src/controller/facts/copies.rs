@@ -353,7 +353,12 @@ impl SetCopies {
 
     /// Returns whether the next poll may show that a set is not stored.
     pub(crate) fn has_suspect_stores(&self) -> bool {
-        self.store_progress.values().flat_map(HashMap::values).any(StoreProgress::is_suspect)
+        self.maybe_unstored().next().is_some()
+    }
+
+    /// Returns the sets with a new sample that a policy has not stored.
+    pub(crate) fn maybe_unstored(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.store_progress.values().flatten().filter(|(_, progress)| progress.is_suspect()).map(|(set, _)| set)
     }
 }
 

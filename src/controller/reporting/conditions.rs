@@ -4,7 +4,7 @@
 //! become one condition. That includes the findings of other maestro instances, so each instance that has a problem
 //! on one of its daemons describes the whole problem.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::controller::data_health::{Cause, MissingSets, sampling_fault};
 use crate::controller::facts::finding::{Finding, FindingTotals};
@@ -17,7 +17,7 @@ use crate::report::catalog::plugins::PluginIdle;
 use crate::report::catalog::storage::StoragePolicyCrashes;
 use crate::report::{ClusterEvent, Condition, ConditionId, ConditionLog, Endings};
 use crate::util::time::earlier;
-use crate::util::{MonoTime, Name, Now};
+use crate::util::{MonoTime, Name, NameSet, Now};
 
 /// The daemon or group in which a problem ([`Finding`]) was found.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -152,6 +152,26 @@ impl Conditions {
     /// Makes the next [`Self::poll`] publish the conditions.
     pub(crate) fn invalidate(&mut self) {
         self.deadline = Some(MonoTime::ORIGIN);
+    }
+
+    /// Returns the daemons with a finding that is not reported yet. One about a group concerns its members.
+    pub(crate) fn daemons_with_delayed_findings(&self, state: &ClusterState, now: MonoTime) -> NameSet {
+        let reported: BTreeSet<&ConditionId> = self.own.iter().map(|(id, _)| id).collect();
+        let is_delayed =
+            |entry: &&Entry| now < entry.since + entry.finding.delay && !reported.contains(&entry.finding.id);
+        let mut daemons = NameSet::default();
+        for (location, entries) in &self.findings {
+            for entry in entries.iter().filter(is_delayed) {
+                match location {
+                    Location::Daemon(daemon) | Location::SuspectedPolicies(daemon) => daemons.extend([daemon.clone()]),
+                    Location::Group(group) | Location::Paths(group) | Location::Balance(group) => {
+                        daemons.extend(state.members(group).iter().cloned());
+                    }
+                    Location::Cluster => daemons.extend(entry.finding.objects.iter().cloned()),
+                }
+            }
+        }
+        daemons
     }
 
     pub(crate) fn next_deadline(&self) -> Option<MonoTime> {

@@ -30,7 +30,7 @@ pub(crate) fn status(state: &ClusterState, configuration: &Configuration, inputs
             daemons: configuration.cluster().daemons.len(),
             ..status::Configuration::default()
         },
-        rollout: Rollout { revision: None, pending: pending.cloned().collect() },
+        rollout: Rollout { pending: pending.cloned().collect(), ..Rollout::default() },
         groups: groups(state, inputs, now),
         samplers: samplers(state),
         versions: versions(state),

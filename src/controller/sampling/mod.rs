@@ -403,6 +403,12 @@ impl SamplingTracker {
         self.plugins.get(plugin).is_some_and(|plugin| plugin.has_samples)
     }
 
+    /// Returns the plugins that always sample, but have not been seen to, each with its interval.
+    pub(crate) fn awaiting_first_sample(&self) -> impl Iterator<Item = (&Name, Duration)> {
+        let periodic = self.plugins.iter().filter(|(_, plugin)| plugin.expectation == Expectation::Periodic);
+        periodic.filter(|(_, plugin)| !plugin.has_samples).map(|(name, plugin)| (name, plugin.interval))
+    }
+
     /// Returns whether a poll at or after `since` has proved that a plugin finished a new sample.
     pub(crate) fn has_sampled_since(&self, plugin: &Name, since: MonoTime) -> bool {
         self.plugins.get(plugin).and_then(|plugin| plugin.finished_at).is_some_and(|finished_at| finished_at >= since)

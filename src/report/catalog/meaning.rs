@@ -79,6 +79,8 @@ pub(crate) enum Gap {
 pub(crate) enum Alarm {
     /// It counts in all three.
     Ordinary,
+    /// The same, and its usual cause is the file. Loading that file again does not excuse it.
+    Mistake,
     /// Producers are not collected yet, or not known to be. The status tolerates a share of them.
     Pending,
     /// Nodes are missing. The status tolerates a share of them, and a load excuses those that are merely off.

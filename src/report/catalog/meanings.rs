@@ -11,7 +11,7 @@ meanings! {
         // collection.rs
         DATA_PATH_BLOCKED:              Carried,         Periodic,   Own,           Unexpected, Ordinary;
         PRODUCERS_NOT_COLLECTED:        Producers,       State,      Collection,    Unexpected, Absence;
-        ADVERTISING_INCOMPATIBLE:       Named,           Periodic,   Own,           Unexpected, Ordinary;
+        ADVERTISING_INCOMPATIBLE:       Named,           Periodic,   Own,           Unexpected, Mistake;
         COLLECTION_UNKNOWN:             Producers,       State,      Collection,    Unexpected, Pending;
         WAITING_FOR_SAMPLES:            Named,           Periodic,   Collection,    Unexpected, Pending;
         HANDOVER_IN_PROGRESS:           Named,           Periodic,   Own,           Unexpected, Ordinary;
@@ -20,14 +20,14 @@ meanings! {
         CONFIG_MISSING:                 Named,           Periodic,   Configuration, Unexpected, Ordinary;
         CONFIG_INVALID:                 NewConfig,       Source,     Configuration, Unexpected, Ordinary;
         CONFIG_UNREADABLE:              Named,           Source,     Configuration, Unexpected, Ordinary;
-        CONFIG_HELD_BACK:               NewConfig,       Source,     Configuration, Unexpected, Ordinary;
+        CONFIG_HELD_BACK:               NewConfig,       Source,     Configuration, Unexpected, Mistake;
         ADDRESS_CHANGE_PENDING:         Named,           Periodic,   Own,           Unexpected, Ordinary;
 
         // daemon_settings.rs
-        COMMAND_REJECTED:               CarriedAtTimes,  State,      Own,           Unexpected, Ordinary;
-        COMMAND_INEFFECTIVE:            Named,           Periodic,   Own,           Unexpected, Ordinary;
+        COMMAND_REJECTED:               CarriedAtTimes,  State,      Own,           Unexpected, Mistake;
+        COMMAND_INEFFECTIVE:            Named,           Periodic,   Own,           Unexpected, Mistake;
         DAEMON_BUSY:                    Named,           Periodic,   Own,           Unexpected, Ordinary;
-        CONFIG_WITHHELD:                CarriedAtTimes,  Periodic,   Own,           Unexpected, Ordinary;
+        CONFIG_WITHHELD:                CarriedAtTimes,  Periodic,   Own,           Unexpected, Mistake;
         PLUGIN_CONFIG_SLOW:             Named,           Periodic,   Own,           Unexpected, Ordinary;
         PLUGIN_NEEDS_RESTART:           Named,           Periodic,   Own,           Unexpected, Ordinary;
         VARIABLE_NEEDS_RESTART:         Named,           Periodic,   Own,           Unexpected, Ordinary;
@@ -73,7 +73,7 @@ meanings! {
         DISK_FULL:                      Disk,            DiskPoll,   Own,           Unexpected, Ordinary;
         DISK_NEARLY_FULL:               Named,           DiskPoll,   Own,           Unexpected, Ordinary;
         DISK_READ_ONLY:                 Disk,            DiskPoll,   Own,           Unexpected, Ordinary;
-        STORE_PATH_MISSING:             Store,           DiskPoll,   Own,           Unexpected, Ordinary;
+        STORE_PATH_MISSING:             Store,           DiskPoll,   Own,           Unexpected, Mistake;
         DISK_UNRESPONSIVE:              Carried,         DiskPoll,   Own,           Unexpected, Ordinary;
         CONFIG_COPY_FAILED:             Named,           Periodic,   Own,           Unexpected, Ordinary;
         CHECKPOINT_WRITE_FAILED:        Named,           Periodic,   Own,           Unexpected, Ordinary;
@@ -104,48 +104,48 @@ meanings! {
         SELECTED_BY_SET_GROUP:          Named,           Periodic,   Own,           Unexpected, Ordinary;
         NOT_VERIFIED:                   Named,           Periodic,   Own,           Unexpected, Ordinary;
         TOO_MANY_SETS:                  Named,           Periodic,   Own,           Unexpected, Ordinary;
-        SET_NAME_CONFLICT:              Named,           Periodic,   Own,           Unexpected, Ordinary;
-        SETS_NOT_PERMITTED:             Named,           Periodic,   Own,           Unexpected, Ordinary;
-        SETS_NOT_PULLED:                Unrouted,        Periodic,   Own,           Unexpected, Ordinary;
-        SETS_NOT_DELIVERED:             Named,           Periodic,   Own,           Unexpected, Ordinary;
-        SET_MEMORY_FULL:                Named,           Periodic,   Own,           Unexpected, Ordinary;
+        SET_NAME_CONFLICT:              Named,           Periodic,   Own,           Unexpected, Mistake;
+        SETS_NOT_PERMITTED:             Named,           Periodic,   Own,           Unexpected, Mistake;
+        SETS_NOT_PULLED:                Unrouted,        Periodic,   Own,           Unexpected, Mistake;
+        SETS_NOT_DELIVERED:             Named,           Periodic,   Own,           Unexpected, Mistake;
+        SET_MEMORY_FULL:                Named,           Periodic,   Own,           Unexpected, Mistake;
         SET_MEMORY_LOW:                 Named,           Periodic,   Own,           Unexpected, Ordinary;
         SETS_NOT_READY:                 Named,           Periodic,   Own,           Unexpected, Ordinary;
         SETS_STALE:                     Named,           Periodic,   Own,           Unexpected, Ordinary;
-        UPDATER_MATCHES_NOTHING:        Named,           Periodic,   Own,           Unexpected, Ordinary;
+        UPDATER_MATCHES_NOTHING:        Named,           Periodic,   Own,           Unexpected, Mistake;
 
         // notifier.rs
         NOTIFICATION_FAILED:            Named,           Periodic,   Own,           Unexpected, Unnotified;
 
         // plugins.rs
         NO_PLUGINS:                     EachNode,        Periodic,   Own,           Expected,   Ordinary;
-        SAMPLERS_NOT_LISTED:            EachNode,        Periodic,   Own,           Unexpected, Ordinary;
+        SAMPLERS_NOT_LISTED:            EachNode,        Periodic,   Own,           Unexpected, Mistake;
         PLUGIN_STOPPED:                 Sampling,        Periodic,   Own,           Unexpected, Sickness;
         PLUGIN_HUNG:                    Sampling,        Periodic,   Own,           Unexpected, Sickness;
         PLUGIN_BLOCKED:                 Sampling,        Periodic,   Own,           Unexpected, Sickness;
         PLUGIN_TOO_SLOW:                EachNode,        Periodic,   Own,           Unexpected, Ordinary;
-        PLUGIN_NO_SAMPLES:              Sampling,        Periodic,   Own,           Unexpected, Ordinary;
+        PLUGIN_NO_SAMPLES:              Sampling,        Periodic,   Own,           Unexpected, Mistake;
         PLUGIN_IDLE:                    EachNode,        Periodic,   Own,           Expected,   Ordinary;
 
         // storage.rs
         STORE_STALLED:                  Named,           Periodic,   Own,           Unexpected, Ordinary;
-        STORE_NOT_WRITING:              Named,           Periodic,   Storage,       Unexpected, Ordinary;
+        STORE_NOT_WRITING:              Named,           Periodic,   Storage,       Unexpected, Mistake;
         ROWS_NOT_WRITTEN:               Named,           Periodic,   Own,           Unexpected, Ordinary;
         STORE_LOCKED:                   Carried,         Periodic,   Own,           Unexpected, Ordinary;
         STORE_NOT_SENDING:              Named,           Periodic,   Storage,       Unexpected, Ordinary;
         STORE_CHANGE_BLOCKED:           Carried,         Periodic,   Own,           Unexpected, Ordinary;
         STORE_NEEDS_RESTART:            Named,           Periodic,   Own,           Unexpected, Ordinary;
-        STORE_COLUMNS_CHANGED:          Named,           Periodic,   Storage,       Unexpected, Ordinary;
+        STORE_COLUMNS_CHANGED:          Named,           Periodic,   Storage,       Unexpected, Mistake;
         ROWS_UNIDENTIFIED:              Named,           Periodic,   Own,           Unexpected, Ordinary;
         SCHEMA_MISMATCH:                Named,           Periodic,   Storage,       Unexpected, Ordinary;
         CONTAINER_BYPASSED:             Named,           Periodic,   Own,           Unexpected, Lossless;
         SPARE_STORE_MISMATCH:           Named,           Periodic,   Own,           Unexpected, Ordinary;
-        STORE_METRIC_MISSING:           Named,           Periodic,   Storage,       Unexpected, Ordinary;
-        DECOMPOSITION_NO_ROWS:          Named,           Periodic,   Storage,       Unexpected, Ordinary;
+        STORE_METRIC_MISSING:           Named,           Periodic,   Storage,       Unexpected, Mistake;
+        DECOMPOSITION_NO_ROWS:          Named,           Periodic,   Storage,       Unexpected, Mistake;
         DECOMPOSITION_CHANGED:          Named,           Periodic,   Own,           Unexpected, Ordinary;
-        DECOMPOSITION_REQUIRED:         Named,           Periodic,   Storage,       Unexpected, Ordinary;
-        STORAGE_POLICY_CRASHES:         CarriedAtTimes,  Periodic,   Own,           Unexpected, Ordinary;
-        STORAGE_POLICY_MATCHES_NOTHING: Named,           Periodic,   Own,           Unexpected, Ordinary;
+        DECOMPOSITION_REQUIRED:         Named,           Periodic,   Storage,       Unexpected, Mistake;
+        STORAGE_POLICY_CRASHES:         CarriedAtTimes,  Periodic,   Own,           Unexpected, Mistake;
+        STORAGE_POLICY_MATCHES_NOTHING: Named,           Periodic,   Own,           Unexpected, Mistake;
     }
     events {
         //                              Affects

@@ -90,9 +90,10 @@ impl Status {
     /// Adds the status of another instance. While a daemon or group moves between instances, both may briefly report
     /// it.
     fn add(&mut self, other: Status) {
+        let ahead_ms = other.at_ms.checked_signed_diff(self.at_ms).unwrap_or(0);
         let Status { groups, samplers, versions, restarts, refusals, findings, gaps, configuration, rollout, .. } =
             other;
-        self.rollout.add(rollout);
+        self.rollout.add(rollout, ahead_ms);
         self.add_versions(versions);
         self.restarts.extend(restarts);
         self.gaps = self.gaps.merged_with(&gaps);

@@ -33,7 +33,7 @@ pub use join::PeerStatus;
 pub use lacks::lacks;
 pub use refusal::Refusal;
 pub use restarts::Restarts;
-pub use rollout::Rollout;
+pub use rollout::{Evidence, Rollout};
 use serde::{Deserialize, Serialize};
 pub use status_log::StatusLog;
 pub use subscriptions::{Arrivals, Subscribed, SubscriptionKind};

@@ -13,9 +13,9 @@ use maestro::report::catalog::daemons::SamplerDown;
 use maestro::report::completeness::{Cause, WorstNode};
 use maestro::report::status::{
     AgeBucket, Aggregator, Arrivals, Assessment, CodeSummary, Configuration, DaemonCondition, DaemonDetail,
-    DaemonState, DataPath, Down, Drained, Exempted, Gaps, Group, Hold, Maestro, Newest, Node, NodeRun, Refusal,
-    Restarts, Rollout, RunningVersion, Samplers, Sick, Status, StatusText, Subscribed, SubscriptionKind, Uncollected,
-    UncollectedReason, VersionCaveat,
+    DaemonState, DataPath, Down, Drained, Evidence, Exempted, Gaps, Group, Hold, Maestro, Newest, Node, NodeRun,
+    Refusal, Restarts, Rollout, RunningVersion, Samplers, Sick, Status, StatusText, Subscribed, SubscriptionKind,
+    Uncollected, UncollectedReason, VersionCaveat,
 };
 use maestro::report::{Condition, DerivedContainer, Gap, LoggedEvent, MemoryUse, Moving, Severity};
 use maestro::util::NameSet;
@@ -202,7 +202,11 @@ pub(crate) fn status() -> Status {
         }],
         awaiting_restart: names(),
         restarts: vec![Restarts { count: 3, repeated_since_ms: Some(1), daemons: names() }],
-        rollout: Rollout { revision: Some(1), pending: names() },
+        rollout: Rollout {
+            revision: Some(1),
+            pending: names(),
+            evidence: Some(vec![Evidence { after_ms: 1, daemons: names() }]),
+        },
         cluster: "small".to_owned(),
         at_ms: 1,
         maestros: vec![maestro],

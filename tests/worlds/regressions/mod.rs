@@ -46,6 +46,7 @@ use crate::harness::stored::{self, read};
 use crate::harness::timeline::{Timeline, judge_timeline};
 use crate::harness::variants::Variant;
 use crate::pairs::oracle::judge_pair;
+use crate::reporting::loads::judge_load;
 use crate::reporting::status::judge_status;
 use crate::reporting::truth::judge_truth;
 use crate::reporting::truth::steady_losses::judge_steady_loss;
@@ -60,6 +61,7 @@ fn judge(file: &str) -> Judgement {
         "edit" => judge_edit(&from_text(text)),
         "generated_files" => judge_generated_files(&from_text(text)),
         "initial_state" => judge_initial_state(&from_text(text)),
+        "load" => judge_load(&from_text(text)),
         "lone_events" => judge_lone_events(&from_text(text)),
         "maestros_own_state" => judge_maestros_own_state(&from_text(text)),
         "pair" => judge_pair(&from_text(text)),

@@ -5,6 +5,7 @@ mod clocks;
 mod completeness;
 mod findings;
 mod golden;
+pub(crate) mod loads;
 mod missing_sets;
 mod nodes_without_data;
 mod overload;

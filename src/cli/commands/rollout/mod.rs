@@ -1,200 +1,154 @@
-//! `--wait` of `load` and `rollback`: follows a stored configuration until the daemons work with it.
+//! Stores a configuration and, with `--wait` or `--atomic`, follows it until the daemons work with it.
+//!
+//! [`Judge`] decides from a series of statuses, without I/O. `wait` feeds it, and `restore` undoes a failed load.
 
-mod progress;
+mod casualties;
+mod concern;
+mod judge;
+mod problems;
+mod restore;
+mod snapshot;
+mod verdicts;
+mod wait;
 
-use std::cell::LazyCell;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use anyhow::{anyhow, bail};
-use clap::Args;
-use itertools::Itertools;
-use tokio::time::{Instant, sleep};
+use anyhow::{bail, ensure};
+use clap::{ArgGroup, Args};
 
-use super::drain::wait::{PATIENCE, POLL_INTERVAL, leader_status};
-use crate::cli::output::errln;
+use self::concern::Concern;
+pub use self::judge::{Failure, Judge, Precedent, Ruling};
+pub use self::verdicts::Verdicts;
+use self::wait::{Ending, Wait, complete_status};
+use super::saving::{Interruptions, save};
+use crate::cli::output::{errln, outln};
 use crate::cli::selection::EtcdTarget;
 use crate::cli::time::parse_time_left;
 use crate::config::model::Cluster;
-use crate::dry_run::impact::predict_changes;
-use crate::report::severity::GRACE_PERIOD;
+use crate::config_store::{EditionDraft, SaveOptions, digest, layout};
 use crate::report::status::Status;
-use crate::report::{Condition, ConditionId};
-use crate::util::{Interval, NameSet, printable};
-use progress::{LoadedChange, Progress, Snapshot};
+use crate::util::NameSet;
 
-/// A problem that lasts this long is not just a step of the change. It exceeds the usual `reconnect` of 20 s.
-const PROBLEM_TIME: Duration = Duration::from_secs(30);
-/// The samples of longer intervals are not awaited.
-const MAX_AWAITED_INTERVAL: Duration = Duration::from_mins(2);
+/// The line that scripts for the Python maestro expect.
+const SAVED: &str = "LDMS cluster configuration saved to etcd cluster.";
 
 #[derive(Debug, Clone, Copy, Args)]
+#[command(group(ArgGroup::new("waiting").multiple(true)))]
 pub(super) struct WaitOptions {
     /// Wait until the daemons have the configuration and their samples arrive. Exit with status 1 if the change brings
     /// a new problem
-    #[arg(long)]
+    #[arg(long, group = "waiting")]
     wait: bool,
 
-    /// With --wait, give up after this time
-    #[arg(long, value_name = "TIME", default_value = "10m", requires = "wait", value_parser = parse_time_left)]
+    /// Give up waiting after this time
+    #[arg(long, value_name = "TIME", default_value = "10m", requires = "waiting", value_parser = parse_time_left)]
     timeout: Duration,
 }
 
-/// A wait that has recorded the status before the change.
-pub(super) struct Wait<'a> {
-    target: &'a EtcdTarget,
-    cluster: &'a Cluster,
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Mode {
     timeout: Duration,
-    /// The configuration that is replaced.
-    previous: Cluster,
-    /// `None` if no maestro is running.
-    before: Option<Snapshot>,
+    is_atomic: bool,
 }
 
 impl WaitOptions {
-    /// Must be called before `cluster` is stored. Returns `None` without `--wait`.
-    pub(super) async fn begin<'a>(self, target: &'a EtcdTarget, cluster: &'a Cluster) -> Option<Wait<'a>> {
-        if !self.wait {
-            return None;
-        }
-        let previous = target.read().await.unwrap_or_default();
-        let before = complete_status(target).await.map(|status| Snapshot::of(&status, &previous));
-        Some(Wait { target, cluster, timeout: self.timeout, previous, before })
+    /// Returns `None` if the command does not wait.
+    pub(super) fn mode(self, is_atomic: bool) -> Option<Mode> {
+        (self.wait || is_atomic).then_some(Mode { timeout: self.timeout, is_atomic })
     }
 }
 
-/// Returns the status, or `None` if no maestro is running. While instances start or take over, the status lacks old
-/// problems, which would later seem new. It is then read again, for a limited time.
-async fn complete_status(target: &EtcdTarget) -> Option<Status> {
-    let is_complete = |status: &Status| {
-        let are_all_heard = status.maestros.iter().all(|instance| instance.silent.is_none());
-        status.configuration.daemons == 0
-            || (are_all_heard && status.samplers.unknown.is_empty() && status.is_settled())
+/// Stores the configuration of `draft`, and follows it as `mode` says.
+///
+/// # Errors
+/// The configuration is refused or cannot be stored, or the wait does not succeed.
+pub(super) async fn apply(
+    target: &EtcdTarget,
+    draft: &EditionDraft<'_>,
+    terms: SaveOptions<'_>,
+    mode: Option<Mode>,
+) -> anyhow::Result<()> {
+    let (prefix, cluster) = (&target.prefix, draft.cluster);
+    let (tree, terms) = (layout::write(cluster), SaveOptions { draft: Some(draft), ..terms });
+    let Some(Mode { timeout, is_atomic }) = mode else {
+        save(target, &tree, terms, &mut Interruptions::catch()?).await?;
+        outln!("{SAVED}");
+        return Ok(());
     };
-    let limit = Instant::now() + PATIENCE;
-    let mut trusted_from = None;
-    loop {
-        let status = target.maestro.query::<Status>("/status").await.ok();
-        if status.is_none() && !target.has_instances().await {
-            return None;
-        }
-        let now = Instant::now();
-        if !status.as_ref().is_some_and(is_complete) {
-            if trusted_from.replace(now + GRACE_PERIOD).is_none() {
-                errln!("waiting for a complete status before the change, for at most {} s", PATIENCE.as_secs());
-            }
-        } else if trusted_from <= Some(now) {
-            return status;
-        }
-        if now >= limit {
-            return Some(status.unwrap_or_default());
-        }
-        sleep(POLL_INTERVAL).await;
+
+    let before = complete_status(target).await;
+    let previous = target.read().await.unwrap_or_default();
+    if is_atomic && let Err(obstacle) = check_atomic(prefix, before.as_ref(), &previous, cluster) {
+        bail!("the configuration of `{prefix}` was not changed: {obstacle}");
     }
-}
+    let mut verdicts = Verdicts::read(target).await?;
+    let mut interruptions = Interruptions::catch()?;
+    let saved = save(target, &tree, terms, &mut interruptions).await?;
+    outln!("{SAVED}");
+    let before = match judgeable(prefix, before.as_ref()) {
+        Ok(before) => before,
+        Err(obstacle) => bail!("{obstacle}. The configuration is stored, but nothing shows that it works"),
+    };
 
-/// Returns the daemons to which maestro has anything to send for a change.
-fn concerned_daemons(previous: Cluster, cluster: &Cluster) -> NameSet {
-    let changes = predict_changes(previous, cluster.clone(), Some(&BTreeMap::new()));
-    let groups = changes.iter().flat_map(|change| &change.groups).filter_map(|name| cluster.groups.get(name));
-    let daemons = changes.iter().flat_map(|change| &change.daemons);
-    daemons.chain(groups.flat_map(|group| &group.aggregators)).cloned().collect()
-}
-
-impl Wait<'_> {
-    /// Follows the configuration that was stored at `revision`. Prints what is awaited whenever that changes.
-    ///
-    /// # Errors
-    /// No maestro is running, a new problem lasts, or the time is over.
-    pub(super) async fn finish(self, revision: i64) -> anyhow::Result<()> {
-        let Wait { target: EtcdTarget { prefix, maestro, .. }, cluster, timeout, previous, before } = self;
-        let Some(before) = before else {
-            bail!(
-                "no maestro is running for `{prefix}`. The configuration is stored, and takes effect when one starts"
-            );
-        };
-        let concerned = LazyCell::new(|| concerned_daemons(previous, cluster));
-        let change = LoadedChange { cluster, revision, before, concerns: &|daemon| concerned.contains(daemon) };
-        let mut answered_at = Instant::now();
-        let (started, watch_time) = (Instant::now(), watch_time(cluster));
-        let mut problems = ProblemAges::default();
-        let (mut configured_at, mut shown) = (None, String::new());
-        loop {
-            sleep(POLL_INTERVAL).await;
-            let awaited = match leader_status(maestro).await {
-                Ok(status) => {
-                    answered_at = Instant::now();
-                    let progress = Progress::of(&status, &change);
-                    if problems.update(&progress.problems, Instant::now()) >= PROBLEM_TIME {
-                        return Err(failure("the change has brought a new problem", &lines(&progress.problems)));
-                    }
-                    match progress.awaited {
-                        _ if !progress.problems.is_empty() => {
-                            let names = progress.problems.iter().map(|problem| &problem.what).join("; ");
-                            format!("waiting to see whether this lasts: {names}")
-                        }
-                        Some(awaited) => awaited,
-                        None if configured_at.get_or_insert_with(Instant::now).elapsed() < watch_time => {
-                            format!("the daemons are configured. Watching their samples for {} s", watch_time.as_secs())
-                        }
-                        None => {
-                            report_success(prefix, &progress.tolerated);
-                            return Ok(());
-                        }
-                    }
-                }
-                Err(reason) if answered_at.elapsed() > PATIENCE => return Err(failure("maestro is gone", &reason)),
-                Err(reason) => format!("waiting for maestro: {reason}"),
-            };
-            let awaited = awaited.lines().map(printable).join("\n");
-            if started.elapsed() >= timeout {
-                return Err(failure(&format!("gave up after {}", humantime::format_duration(timeout)), &awaited));
-            }
-            if awaited != shown {
-                errln!("{awaited}");
-            }
-            shown = awaited;
+    let (digest, is_changed) = (digest(&tree), saved.edition.is_some());
+    let number = saved.edition.map(|edition| edition.number).or(saved.found).unwrap_or_default();
+    let replaced = saved.found.filter(|_| is_changed);
+    let previous_if_changed = is_changed.then_some(&previous);
+    let judge = Judge::new(previous_if_changed, before, (cluster, saved.revision), verdicts.about(&digest));
+    let wait = Wait { target, number, revision: saved.revision, timeout };
+    let advice = || advice(number, replaced, is_changed, draft.origin.back_to.is_some());
+    match wait.follow(judge, &mut interruptions).await {
+        Ending::Succeeded(remarks) => {
+            verdicts.add(digest, None);
+            verdicts.write(target).await;
+            errln!("{prefix}: the configuration is in effect");
+            remarks.iter().for_each(|remark| errln!("{prefix}: {remark}"));
+            Ok(())
+        }
+        Ending::Replaced(message) => bail!(message),
+        Ending::Interrupted => bail!("interrupted, so it is unknown whether the configuration works. {}", advice()),
+        Ending::Failed(failure) => {
+            verdicts.add(digest, Some(&failure));
+            verdicts.write(target).await;
+            let Some(replaced) = replaced.filter(|_| is_atomic) else { bail!("{failure}\n{}", advice()) };
+            errln!("{prefix}: configuration {number} has failed: {failure}");
+            Err(restore::undo(wait, replaced, &failure, (before, &previous), &mut interruptions).await)
         }
     }
 }
 
-/// Returns how long it takes to see that samples arrive: two intervals, and the time until maestro reports a fault.
-fn watch_time(cluster: &Cluster) -> Duration {
-    let sampled = cluster.plugins.values().filter_map(|plugin| plugin.interval.as_ref());
-    let fetched = cluster.groups.values().flat_map(|group| &group.updaters).map(|updater| &updater.interval);
-    let intervals = sampled.chain(fetched).filter_map(Interval::duration);
-    GRACE_PERIOD + 2 * intervals.filter(|interval| *interval <= MAX_AWAITED_INTERVAL).max().unwrap_or_default()
+/// Returns the status from before a change, or why no wait can judge that change.
+fn judgeable<'s>(prefix: &str, before: Option<&'s Status>) -> anyhow::Result<&'s Status> {
+    let Some(status) = before else { bail!("no maestro is running for `{prefix}`") };
+    ensure!(
+        status.configuration.daemons == 0 || status.rollout.evidence.is_some(),
+        "a maestro instance reports no evidence of samples. Upgrade all instances to the release of this command"
+    );
+    Ok(status)
 }
 
-/// Since when each problem has affected the same daemons. While they change, maestro is still at work.
-#[derive(Default)]
-struct ProblemAges(BTreeMap<(ConditionId, NameSet), Instant>);
+/// Fails if the change could not be judged, or would be undone only because a daemon is paused.
+fn check_atomic(prefix: &str, before: Option<&Status>, previous: &Cluster, cluster: &Cluster) -> anyhow::Result<()> {
+    let status = judgeable(prefix, before)?;
+    ensure!(!status.maestros.is_empty(), "maestro does not respond. Check it with `maestro_ctrl status`");
+    if !status.paused.is_empty() {
+        let concerned = Concern::of_change(previous, cluster).changed;
+        let paused: NameSet = concerned.iter().filter(|name| status.pause_of(name).is_some()).cloned().collect();
+        ensure!(paused.is_empty(), "the change concerns the paused {}. Run `maestro_ctrl resume`", paused.excerpt());
+    }
+    Ok(())
+}
 
-impl ProblemAges {
-    /// Returns the age of the oldest of the current problems.
-    fn update(&mut self, problems: &[&Condition], now: Instant) -> Duration {
-        let earlier = std::mem::take(&mut self.0);
-        for problem in problems {
-            let key = (problem.id(), problem.daemons());
-            let since = earlier.get(&key).copied().unwrap_or(now);
-            self.0.insert(key, since);
+/// Says what an unsuccessful command leaves behind. A rollback gets no advice to roll back, which would restore the
+/// configuration that it was meant to remove.
+fn advice(number: u32, replaced: Option<u32>, is_changed: bool, is_rollback: bool) -> String {
+    let next = match replaced {
+        _ if !is_changed => {
+            "This command has changed nothing. `maestro_ctrl history` lists the earlier ones".to_owned()
         }
-        self.0.values().map(|since| now - *since).max().unwrap_or_default()
-    }
-}
-
-fn lines(conditions: &[&Condition]) -> String {
-    let line = |each: &&Condition| format!("{}{} [{}]", each.severity.prefix(), printable(&each.line()), each.code);
-    conditions.iter().map(line).join("\n")
-}
-
-fn report_success(prefix: &str, tolerated: &[&Condition]) {
-    errln!("{prefix}: the configuration is in effect");
-    if !tolerated.is_empty() {
-        errln!("{prefix}: these conditions do not fail the change:\n{}", lines(tolerated));
-    }
-}
-
-fn failure(outcome: &str, cause: &str) -> anyhow::Error {
-    anyhow!("{outcome}:\n{cause}\nThe configuration stays loaded. To undo it, run `maestro_ctrl rollback`")
+        None => "It is the first one, so there is nothing to restore".to_owned(),
+        Some(_) if is_rollback => "`maestro_ctrl history` lists the earlier ones".to_owned(),
+        Some(replaced) => format!("To undo it, run `maestro_ctrl rollback {replaced}`"),
+    };
+    format!("Configuration {number} stays loaded. {next}")
 }

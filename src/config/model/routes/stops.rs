@@ -11,6 +11,8 @@ use crate::util::{HasVariable, Interval, Name, NameSet};
 #[derive(Debug, Clone, Copy)]
 struct Stop<'a> {
     group: &'a Name,
+    /// The interval of the group's fastest updater for the set, if that pulls.
+    pulled_every: Option<Duration>,
     /// The longest interval of a `pull` updater up to here, if that is too long for the plugin.
     fetched_every: Option<&'a Interval>,
     /// Whether this group is the one with that interval.
@@ -86,6 +88,14 @@ impl<'a> Routes<'a> {
         stops.filter_map(|stop| Some((stop.group.clone(), stop.fetched_every?.in_units()))).collect()
     }
 
+    /// Returns the groups that fetch the set of a daemon's plugin, each with the time between two fetches.
+    pub(crate) fn fetch_intervals(&self, daemon: &Name, plugin: &Plugin) -> BTreeMap<&'a Name, Duration> {
+        let sampled_every = plugin.interval.as_ref().and_then(Interval::duration);
+        let stops = self.stops(daemon, plugin).into_iter();
+        let timed = stops.filter_map(|stop| Some((stop.group, stop.pulled_every.or(sampled_every)?)));
+        timed.filter(|(_, interval)| !interval.is_zero()).collect()
+    }
+
     /// Returns whether a set of a daemon is stored on a way that does not lead through `avoided`.
     pub(crate) fn has_store_beside(&self, daemon: &Name, avoided: &Name) -> bool {
         let plugins = self.relations.plugins_of(self.cluster, daemon).filter(|plugin| plugin.makes_sets());
@@ -112,7 +122,7 @@ impl<'a> Routes<'a> {
                 let fetched_every = if skips { Some(&fastest.interval) } else { so_far };
                 let stores =
                     plugin.schema().map_or(!rules.policies.is_empty(), |schema| rules.stores(&producer, schema));
-                stops.push(Stop { group, fetched_every, skips, stores });
+                stops.push(Stop { group, pulled_every: fetch_interval(fastest), fetched_every, skips, stores });
                 next.extend(rules.classes.iter().map(|class| (class[0], fetched_every)));
             }
         }

@@ -269,7 +269,8 @@ impl Retries {
         let mut endings = Vec::new();
         for (subject, attempt) in self.attempts.iter_mut() {
             if attempt.refusal_ends_at().is_some_and(|end| end <= now) {
-                attempt.reported = None;
+                // If the change is needed again, only another attempt can report its refusal.
+                (attempt.reported, attempt.retry_at) = (None, attempt.retry_at.min(now));
                 endings.push(CommandAbandoned { daemon: daemon.clone(), subject: subject.to_string() }.into());
             }
         }

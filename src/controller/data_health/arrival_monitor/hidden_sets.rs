@@ -18,11 +18,11 @@ use crate::util::{MonoTime, Name, WallTime};
 pub(super) struct HiddenSets(BTreeMap<Name, BTreeMap<Arc<str>, MonoTime>>);
 
 impl HiddenSets {
-    /// Returns the sets that are hidden from a group.
+    /// Returns the sets that are hidden from a group, and those that may be.
     ///
     /// A plugin may have deleted a set since the sampler was last polled. A set therefore counts only if the
     /// sampler's report still shows it after the next poll.
-    pub(super) fn find(&mut self, state: &ClusterState, group: &Name, now: MonoTime) -> Vec<Missing> {
+    pub(super) fn find(&mut self, state: &ClusterState, group: &Name, now: MonoTime) -> (Vec<Missing>, Vec<Missing>) {
         self.0.retain(|group, _| state.planners.contains_key(group));
         let previous = self.0.remove(group).unwrap_or_default();
         let mut unlisted = unlisted_sets(state, group, now);
@@ -32,8 +32,7 @@ impl HiddenSets {
         self.0
             .insert(group.clone(), unlisted.iter().map(|missing| (Arc::clone(&missing.set), missing.since)).collect());
         let report_delay = LazyCell::new(|| state.report_delay());
-        unlisted.retain(|missing| now > missing.since + *report_delay);
-        unlisted
+        unlisted.into_iter().partition(|missing| now > missing.since + *report_delay)
     }
 }
 

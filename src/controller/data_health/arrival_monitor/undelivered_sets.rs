@@ -79,6 +79,10 @@ impl UndeliveredSets {
     pub(super) fn has_suspects(&self) -> bool {
         !self.0.is_empty()
     }
+
+    pub(super) fn suspects(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.0.keys()
+    }
 }
 
 /// Returns the sets that are ready on an aggregator with a storage policy for them.

@@ -70,6 +70,10 @@ struct Ledger {
     files: NameSet,
     /// The sum up to the last listing.
     owed: u64,
+    /// The most that one listing has owed.
+    largest_debt: u64,
+    /// The start of the latest window, if the store has passed it.
+    judged_from: Option<MonoTime>,
     /// The latest reading, and the debt that was listed before it.
     reading: Option<(Counter, u64)>,
     /// The possible starts of a window, the oldest first.
@@ -130,6 +134,7 @@ impl UnwrittenRows {
             }
             account.ledger.add_listing(listing, daemon, &stored);
             if stored.is_empty() {
+                account.ledger.largest_debt = 0;
                 continue;
             }
             audit.inquiries.push((store.clone(), Inquiry::ReadWritten { set: set.clone() }));
@@ -149,6 +154,7 @@ impl UnwrittenRows {
     pub(super) fn on_reading(&mut self, store: &Name, daemon: &Reconciler, written: Counter, now: MonoTime) {
         let Some(account) = self.0.get_mut(store).filter(|it| it.ledger.stretch == stretch_of(daemon)) else { return };
         let Some((since, is_enough)) = account.ledger.add_reading(written) else { return };
+        account.ledger.judged_from = is_enough.then_some(since);
         account.writing = match (account.writing, is_enough) {
             (unchanged @ Writing::NoFaultSince(_), true) => unchanged,
             (_, true) => Writing::NoFaultSince(now),
@@ -162,6 +168,12 @@ impl UnwrittenRows {
 
     pub(super) fn of(&self, store: &Name) -> Option<Writing> {
         Some(self.0.get(store)?.writing)
+    }
+
+    /// Returns since when each store has been seen to write. Omits those with so few rows that a window takes long.
+    pub(super) fn times(&self) -> impl Iterator<Item = (&Name, Option<MonoTime>)> {
+        let busy = self.0.iter().filter(|(_, account)| account.ledger.largest_debt >= account.ledger.window_bytes());
+        busy.map(|(store, account)| (store, account.ledger.judged_from))
     }
 
     pub(super) fn retain(&mut self, state: &ClusterState) {
@@ -203,8 +215,13 @@ impl Ledger {
         self.add_debt(owed, listed_at);
     }
 
+    fn window_bytes(&self) -> u64 {
+        WINDOW_BYTES_PER_FILE * self.files.len().max(1) as u64
+    }
+
     fn add_debt(&mut self, bytes: u64, listed_at: MonoTime) {
         (self.owed, self.listed_at) = (self.owed + bytes, listed_at);
+        self.largest_debt = self.largest_debt.max(bytes);
         let Some((reading, _)) = self.reading else { return };
         self.starts.pop_back_if(|last| last.owed == self.owed);
         self.starts.push_back(Start { listed_at, owed: self.owed, written: reading.value });
@@ -216,7 +233,7 @@ impl Ledger {
     /// writes for the listing before that.
     fn add_reading(&mut self, written: Counter) -> Option<(MonoTime, bool)> {
         let closed = self.reading.replace((written, self.owed));
-        let window_bytes = WINDOW_BYTES_PER_FILE * self.files.len().max(1) as u64;
+        let window_bytes = self.window_bytes();
         let owed = closed.map_or(0, |(_, owed)| owed);
         let is_far_enough = |start: &Start| start.owed + window_bytes <= owed;
         while self.starts.get(1).is_some_and(is_far_enough) {

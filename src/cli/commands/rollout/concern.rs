@@ -1,0 +1,45 @@
+//! Finds the daemons that a change concerns.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::config::model::{Cluster, Relations};
+use crate::dry_run::impact::predict_changes;
+use crate::util::{Name, NameSet};
+
+#[derive(Debug, Default)]
+pub(super) struct Concern {
+    /// The daemons to which maestro has anything to send.
+    pub(super) changed: NameSet,
+    /// The daemons that must survive the change: the changed ones, and the unmanaged samplers of changed aggregators.
+    pub(super) exposed: NameSet,
+    /// The daemons that must be seen to work: the changed ones, and all on the way of their samples.
+    pub(super) watched: NameSet,
+}
+
+impl Concern {
+    pub(super) fn of_change(previous: &Cluster, cluster: &Cluster) -> Concern {
+        let changes = predict_changes(previous.clone(), cluster.clone(), Some(&BTreeMap::new()));
+        let groups = changes.iter().flat_map(|change| &change.groups).filter_map(|name| cluster.groups.get(name));
+        let daemons = changes.iter().flat_map(|change| &change.daemons);
+        let changed: NameSet = daemons.chain(groups.flat_map(|group| &group.aggregators)).cloned().collect();
+
+        let relations = Relations::of(cluster);
+        let changed_groups: BTreeSet<&Name> = changed.iter().filter_map(|name| relations.group_of(name)).collect();
+        let is_unmanaged_source = |name: &&Name| {
+            !cluster.is_managed(name) && relations.groups_above(name).any(|group| changed_groups.contains(group))
+        };
+        let exposed = changed.iter().chain(cluster.daemons.keys().filter(is_unmanaged_source)).cloned().collect();
+
+        let sources = changed_groups.iter().flat_map(|group| relations.all_upstream_daemons(cluster, group));
+        let mut watched: NameSet = changed.iter().chain(sources).cloned().collect();
+        let next: BTreeSet<&Name> = watched.iter().flat_map(|name| relations.groups_above(name)).collect();
+        let downstream = relations.with_downstream_groups(next).into_iter().filter_map(|name| cluster.groups.get(name));
+        watched.extend(downstream.flat_map(|group| &group.aggregators).cloned());
+        Concern { changed, exposed, watched }
+    }
+
+    /// For a configuration that was in effect already.
+    pub(super) fn of_all(cluster: &Cluster, exposed: NameSet) -> Concern {
+        Concern { changed: NameSet::default(), exposed, watched: cluster.daemons.keys().cloned().collect() }
+    }
+}

@@ -1,0 +1,58 @@
+//! Remembers how the latest waits have ended, so that a retry does not excuse what its first attempt has caused.
+
+use serde::{Deserialize, Serialize};
+
+use super::judge::{Blame, Failure, Precedent};
+use crate::cli::output::errln;
+use crate::cli::selection::EtcdTarget;
+use crate::config_store::{StateKey, StateKind};
+
+/// Stored in etcd. A configuration is known by its digest, because a retry after a rollback has a new number.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Verdicts {
+    passed: Option<String>,
+    failed: Option<(String, Blame)>,
+}
+
+fn key() -> StateKey {
+    StateKey { kind: StateKind::Configuration, name: "verdicts".to_owned(), part: None }
+}
+
+impl Verdicts {
+    pub(super) async fn read(target: &EtcdTarget) -> anyhow::Result<Verdicts> {
+        let state = target.store.state(&target.prefix)?.read(StateKind::Configuration).await?;
+        Ok(state.entries.get(&key()).and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default())
+    }
+
+    /// Returns what is known about the configuration with this digest.
+    pub fn about(&self, digest: &str) -> Precedent<'_> {
+        Precedent {
+            has_passed: self.passed.as_deref() == Some(digest),
+            last_failure: self.failed.as_ref().map(|(_, blame)| blame),
+            has_failed: self.failed.as_ref().is_some_and(|(failed, _)| failed == digest),
+        }
+    }
+
+    /// Adds the result of a wait.
+    pub fn add(&mut self, digest: String, failure: Option<&Failure>) {
+        if let Some(failure) = failure {
+            self.passed.take_if(|passed| *passed == digest);
+            self.failed = Some((digest, failure.blame.clone()));
+        } else {
+            self.failed.take_if(|(failed, _)| *failed == digest);
+            self.passed = Some(digest);
+        }
+    }
+
+    /// Only warns of an error, which must not hide the result of the wait or prevent a restoration.
+    pub(super) async fn write(&self, target: &EtcdTarget) {
+        let write = async || -> anyhow::Result<()> {
+            let changes = [(key(), Some(serde_json::to_string(self)?))].into();
+            Ok(target.store.state(&target.prefix)?.write(&changes, None).await?)
+        };
+        if let Err(error) = write().await {
+            errln!("warning: cannot record the result in etcd, so a retry may have another one: {error:#}");
+        }
+    }
+}
