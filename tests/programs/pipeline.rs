@@ -174,6 +174,8 @@ fn check_notes_a_level_beyond_the_sizing_rule() {
         (4, "", "", None),
         (3, ", sets: [ { regex: vmstat, field: schema } ]", "", None),
         (3, ", offset: 100ms", ", offset: 400ms", None),
+        (4, ", offset: 100ms", ", offset: 170ms", Some(5)),
+        (3, "", ", mode: auto_interval", Some(4)),
     ] {
         let yaml = format!(
             "daemons:
@@ -231,15 +233,16 @@ async fn atomic_load_restores_the_previous_configuration_after_a_failure_or_a_ti
     site.write("cluster.yaml", &[UNKNOWN_PLUGIN]);
     let load = site.ctrl(ATOMIC);
     assert_eq!(load.code, Some(1), "{load:?}");
-    for text in ["nonesuch", "Configuration 1 is restored as 3, and its samples arrive", "node-seconds"] {
+    for text in ["nonesuch", "Configuration 1 is restored as 3, and the cluster is as it was", "node-seconds"] {
         assert!(load.stderr.contains(text), "{load:?}");
     }
     let history = site.ctrl_ok("history --cluster etcd.yaml");
     assert!(history.contains("rollback to 1, reason: configuration 2 has failed: the change has brought"), "{history}");
 
-    site.write("cluster.yaml", &[SLOWER]);
-    let load = site.ctrl(&format!("{ATOMIC} --timeout 3s"));
-    assert!(load.code == Some(1) && load.stderr.contains("gave up after 3s"), "{load:?}");
+    for (timeout, text) in [("3s", "longer --timeout"), ("20s", "gave up after 20s")] {
+        let load = site.ctrl(&format!("{ATOMIC} --timeout {timeout}"));
+        assert!(load.code == Some(1) && load.stderr.contains(text), "{load:?}");
+    }
     assert_eq!(site.ctrl_ok("dump --cluster etcd.yaml"), first);
 }
 
@@ -279,6 +282,6 @@ async fn first_atomic_load_has_nothing_to_restore() {
     let mut maestro = site.maestro(&["--cluster", "etcd.yaml", "--prefix", "cluster"]);
     maestro.until_condition("CONFIG_MISSING").await;
     site.write("cluster.yaml", &[UNKNOWN_PLUGIN]);
-    let load = site.ctrl(ATOMIC);
+    let load = site.ctrl(&format!("{ATOMIC} --address {}", maestro.address));
     assert!(load.code == Some(1) && load.stderr.contains("nothing to restore"), "{load:?}");
 }

@@ -76,10 +76,15 @@ impl Conditions {
         if findings.is_empty() {
             return;
         }
+        // Unlike those of thousands of daemons, the texts of the groups are cheap to compare.
+        let is_of_group = matches!(location, Location::Group(_));
+        let text = |finding: &Finding| is_of_group.then(|| finding.condition(FindingTotals::default()).line());
         let entries = self.findings.entry(location).or_default();
         for finding in findings {
             if let Some(entry) = entries.iter_mut().find(|entry| entry.finding.id == finding.id) {
-                if (&entry.finding.objects, entry.finding.unstored_sets) != (&finding.objects, finding.unstored_sets) {
+                if (&entry.finding.objects, entry.finding.unstored_sets) != (&finding.objects, finding.unstored_sets)
+                    || text(&entry.finding) != text(&finding)
+                {
                     self.deadline = earlier(self.deadline, Some(entry.since + finding.delay));
                 }
                 entry.finding = finding;

@@ -234,7 +234,8 @@ conditions! {
             .advice(advice)
             .resolution(format!("{subject} is no longer unverified"))
             .affecting(samplers)
-            .object(subject)
+            // `load --wait` must tell this reason from the others.
+            .object(if *reason == BlindSpot::NoSetsYet { format!("{subject} without sets") } else { subject.clone() })
     }
 
     /// No aggregator of a group has a `maestro_comm` endpoint.

@@ -26,7 +26,8 @@ async fn until_settled(site: &Site, maestro: &Maestro, transcript: &Transcript<'
     site.until_placed(placed).await;
     let (mut before, mut since) = (String::new(), Instant::now());
     eventually("maestro has nothing new to tell", TIMEOUT, async || {
-        let status = maestro.status().await.ok()?;
+        let mut status = maestro.status().await.ok()?;
+        status.rollout.evidence = None;
         let knows_all =
             status.groups.iter().all(|group| group.aggregators.iter().map(|one| one.sets).sum::<usize>() == 16);
         let text = serde_json::to_string(&status).unwrap();
@@ -71,7 +72,13 @@ fn record_get(maestro: &Maestro, transcript: &mut Transcript<'_>, path: &str) {
             events.retain(|event| event["is_warning"] == true);
             transcript.json(&events.into());
         }
-        Ok(json) => transcript.json(&json),
+        Ok(mut json) => {
+            // Its entries depend on the moment of the last survey.
+            if let Some(evidence) = json.pointer_mut("/rollout/evidence") {
+                *evidence = "<evidence>".into();
+            }
+            transcript.json(&json);
+        }
         Err(_) if path == "/metrics" => transcript.lines("  ", &normalize_metrics(&body)),
         Err(_) => transcript.lines("  ", &body),
     }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use maestro::cli::commands::rollout::{Failure, Judge, Ruling, Verdicts};
 use maestro::config::model::Cluster;
 use maestro::ldmsd::LdmsVersion;
+use maestro::report::catalog::storage::RowsNotWritten;
 use maestro::report::status::Status;
 use maestro::simulation::daemon::Conditions;
 use maestro::util::Name;
@@ -120,6 +121,12 @@ impl Load {
         Load { latencies: seed, version, variant, nodes, sets_per_node, interval_s, change, disturbances }
     }
 
+    /// Returns a load on [`TREE`] itself, without disturbances.
+    fn on_the_tree(change: Change) -> Load {
+        let (variant, disturbances) = (Variant::Peers, Vec::new());
+        Load { latencies: 1, version: 0, variant, nodes: 6, sets_per_node: 1, interval_s: 1, change, disturbances }
+    }
+
     fn cluster(&self, change: Change) -> Cluster {
         let selection = |offset: &str| format!("{offset}, sets: [ {{ regex: loadavg, field: schema }} ]");
         let yaml = match change {
@@ -175,7 +182,7 @@ impl Site<'_> {
         let version = [LdmsVersion::V45, LdmsVersion::V44, LdmsVersion::Main][load.version];
         let mut world = World::in_variant(load.latencies, version, load.variant, load.cluster(Change::Nothing));
         world.skip_convergence_check();
-        world.history.expected_findings = MISTAKES.into();
+        world.history.expected_findings = MISTAKES.into_iter().chain([RowsNotWritten::CODE]).collect();
         if matches!(load.change, Change::Plugin { defect: Defect::TooLarge, .. }) {
             // A daemon reports its used memory only under a limit.
             world
@@ -287,6 +294,17 @@ impl Site<'_> {
         panic!("the wait does not end: {awaited}");
     }
 
+    /// Loads a file as the configuration with this number, and returns whether the wait succeeds.
+    fn passes(&mut self, yaml: &str, number: u32, verdicts: &mut Verdicts) -> bool {
+        let (before, previous) = (self.status(), self.world.cluster.clone());
+        self.world.configure(read(yaml));
+        let cluster = self.world.cluster.clone();
+        let previous = Some(&*previous).filter(|previous| **previous != *cluster);
+        let result = self.wait(Judge::new(previous, &before, (&cluster, 1), verdicts.about(yaml, Some(number - 1))));
+        verdicts.add(yaml.to_owned(), number, result.as_ref().err().map(Box::as_ref));
+        result.is_ok()
+    }
+
     /// Runs on, and returns a policy and an undisturbed node that lack a row in that time, if there are any.
     fn lacking_rows(&mut self, change: Change) -> Option<(&'static str, Name)> {
         let (load, first_row) = (self.load, self.world.network.rows.len());
@@ -336,8 +354,9 @@ pub(crate) fn judge_load(load: &Load) -> Judgement {
     }
     site.loaded_at = Some(site.seconds);
     let cluster = site.world.cluster.clone();
-    let first = site.wait(Judge::new(is_changed.then_some(&previous), &before, (&cluster, 1), verdicts.about("new")));
-    verdicts.add("new".to_owned(), first.as_ref().err().map(Box::as_ref));
+    let first =
+        site.wait(Judge::new(is_changed.then_some(&previous), &before, (&cluster, 1), verdicts.about("new", None)));
+    verdicts.add("new".to_owned(), 2, first.as_ref().err().map(Box::as_ref));
     let lacking = site.lacking_rows(load.change);
     compare("load", &first, lacking.clone());
     if load.sets_per_node > 1 {
@@ -346,7 +365,7 @@ pub(crate) fn judge_load(load: &Load) -> Judgement {
     }
 
     let status = site.status();
-    compare("retry", &site.wait(Judge::new(None, &status, (&cluster, 1), verdicts.about("new"))), lacking);
+    compare("retry", &site.wait(Judge::new(None, &status, (&cluster, 1), verdicts.about("new", None))), lacking);
 
     match first {
         Err(failure) => {
@@ -378,7 +397,7 @@ pub(crate) fn result_of_a_load_agrees_with_the_rows_of_20000_sets() {
 #[test]
 fn plugin_that_is_rejected_again_soon_after_its_rollback_fails_again() {
     let change = Change::Plugin { is_canary: false, defect: Defect::Rejected };
-    let load = Load { change, interval_s: 1, disturbances: Vec::new(), ..Load::draw(0, false) };
+    let load = Load::on_the_tree(change);
     let mut site = Site::start(&load);
     site.prepare_defects();
     site.configure(change);
@@ -389,4 +408,64 @@ fn plugin_that_is_rejected_again_soon_after_its_rollback_fails_again() {
     site.configure(change);
     site.run(5);
     assert_ne!(site.status().refusals, []);
+}
+
+const WITH_CANARY: [(&str, &str); 2] = [
+    ("loadavg ] }", "loadavg ] }, { daemons: node-1, plugins: [ vmstat ] }"),
+    ("  csv:", "  vmstat: { interval: 1s, config: [ { schema: vmstat } ] }\n  csv:"),
+];
+
+#[test]
+fn canary_that_has_restarted_before_is_still_judged() {
+    for (defect, passes) in [(Defect::Crashes { is_supervised: true }, false), (Defect::None, true)] {
+        let load = Load::on_the_tree(Change::Plugin { is_canary: true, defect });
+        let mut site = Site::start(&load);
+        for _ in 0..2 {
+            site.stop(&name("node-1"), Some(2));
+            site.run(20);
+        }
+        assert_eq!(site.passes(&edited(TREE, &WITH_CANARY), 2, &mut Verdicts::default()), passes);
+    }
+}
+
+#[test]
+fn change_fails_if_none_of_its_daemons_is_up_unless_they_are_drained() {
+    for is_drained in [false, true] {
+        let load = Load::on_the_tree(Change::Nothing);
+        let mut site = Site::start(&load);
+        site.stop(&name("node-1"), None);
+        if is_drained {
+            site.world.drain(&name("node-1"));
+        }
+        site.run(20);
+        assert_eq!(site.passes(&edited(TREE, &WITH_CANARY), 2, &mut Verdicts::default()), is_drained);
+    }
+}
+
+#[test]
+fn mistyped_schemas_fail_until_one_is_right_also_beside_a_plugin_of_unknown_schema() {
+    let unknown = [("loadavg ] }", "loadavg ] }, { daemons: node-1, plugins: [ { name: own, interval: 1s } ] }")];
+    for yaml in [TREE.to_owned(), edited(TREE, &unknown)] {
+        let (load, verdicts) = (Load::on_the_tree(Change::Nothing), &mut Verdicts::default());
+        let mut site = Site::start(&load);
+        site.stop(&name("node-1"), None);
+        site.world.configure(read(&yaml));
+        site.run(30);
+        for (number, schema) in (2..).zip(["memifo", "memifo", "mem_info", "meminfo"]) {
+            let yaml = edited(&yaml, &[("all, schema: meminfo", &format!("all, schema: {schema}"))]);
+            assert_eq!(site.passes(&yaml, number, verdicts), schema == "meminfo", "{number} {schema}");
+        }
+    }
+}
+
+#[test]
+fn unchanged_file_passes_if_a_rack_goes_down_meanwhile_but_not_if_all_nodes_do() {
+    for (count, passes) in [(2, true), (6, false)] {
+        let load = Load::on_the_tree(Change::Nothing);
+        let mut site = Site::start(&load);
+        let (before, cluster) = (site.status(), site.world.cluster.clone());
+        names("node", count).iter().for_each(|node| site.stop(node, None));
+        let judge = Judge::new(None, &before, (&cluster, 1), Verdicts::default().about("", None));
+        assert_eq!(site.wait(judge).is_ok(), passes);
+    }
 }

@@ -10,6 +10,8 @@ use crate::util::{Name, NameSet};
 
 /// Among thousands of nodes, some reboot at any time. A change may lose one in this many.
 const TOLERATED_ONE_IN: usize = 10;
+/// The same if the load has changed nothing. A rack that goes down is then no fault of the file.
+const TOLERATED_WITHOUT_CHANGE: usize = 2;
 /// One earlier restart says nothing about a daemon: it may have been upgraded, or have booted.
 const RESTARTS_OF_UNSTABLE: u32 = 2;
 /// A daemon that has only lost its connection is back within this time.
@@ -21,6 +23,7 @@ pub(super) const PROBLEM_TIME: Duration = Duration::from_secs(30);
 pub(super) struct Casualties {
     /// The daemons that must survive, without those that were down or unstable before.
     exposed: NameSet,
+    tolerated_one_in: usize,
     /// The daemons that have been up. One that never was is no casualty.
     seen_up: NameSet,
     /// The daemons that kept restarting before the change, for reasons of their own.
@@ -47,15 +50,16 @@ pub(super) struct Toll {
 
 impl Casualties {
     /// `blamed` are the daemons that the last failed load has brought down. Their restarts were not their own fault.
-    pub(super) fn new(exposed: &NameSet, before: &Snapshot, blamed: &NameSet) -> Casualties {
+    pub(super) fn new(exposed: &NameSet, before: &Snapshot, blamed: &NameSet, is_of_change: bool) -> Casualties {
         let restarting = before.restarts.iter().filter(|(_, count)| **count >= RESTARTS_OF_UNSTABLE);
         let restarting: NameSet = restarting.map(|(name, _)| name.clone()).collect();
-        // If most daemons have restarted, the cause was not in single nodes.
-        let is_common = 2 * restarting.len() > before.up.len() + before.down.len();
+        // Such restarts are no fault of single nodes, and excusing them would leave little to judge.
+        let is_common = 2 * exposed.intersection(&restarting).count() > exposed.len();
         let unstable: NameSet = restarting.difference(blamed).filter(|_| !is_common).cloned().collect();
         let is_excused = |name: &Name| unstable.contains(name) || before.down.contains(name);
         Casualties {
             exposed: exposed.iter().filter(|name| !is_excused(name)).cloned().collect(),
+            tolerated_one_in: if is_of_change { TOLERATED_ONE_IN } else { TOLERATED_WITHOUT_CHANGE },
             seen_up: before.up.clone(),
             recovering: restarting.union(blamed).cloned().collect(),
             unstable,
@@ -71,13 +75,13 @@ impl Casualties {
         self.unstable.contains(daemon)
     }
 
+    pub(super) fn was_up(&self, daemon: &Name) -> bool {
+        self.seen_up.contains(daemon)
+    }
+
     /// Returns whether the survival of a daemon is being judged.
     pub(super) fn covers(&self, daemon: &Name, status: &Status) -> bool {
-        let is_drained = || {
-            status.drained(daemon).is_some()
-                || status.aggregator(daemon).and_then(|it| it.drained.as_ref()).is_some_and(|drain| !drain.is_unable)
-        };
-        self.exposed.contains(daemon) && self.seen_up.contains(daemon) && !is_drained()
+        self.exposed.contains(daemon) && self.seen_up.contains(daemon) && !is_drained(daemon, status)
     }
 
     /// Returns whether too many daemons have been down for [`PROBLEM_TIME`].
@@ -116,7 +120,13 @@ impl Casualties {
             let counts = |name: &&Name| aggregators.contains(*name) == of_aggregators && self.covers(name, status);
             let daemons: NameSet = self.restarted.union(others).filter(counts).cloned().collect();
             let among = if daemons.is_empty() { 0 } else { self.exposed.iter().filter(counts).count() };
-            (daemons.len() * TOLERATED_ONE_IN > among).then_some(Toll { daemons, among, is_final: false })
+            (daemons.len() * self.tolerated_one_in > among).then_some(Toll { daemons, among, is_final: false })
         })
     }
+}
+
+/// Returns whether an operator has drained a sampler or an aggregator.
+pub(super) fn is_drained(daemon: &Name, status: &Status) -> bool {
+    status.drained(daemon).is_some()
+        || status.aggregator(daemon).and_then(|it| it.drained.as_ref()).is_some_and(|drain| !drain.is_unable)
 }

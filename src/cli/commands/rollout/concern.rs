@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::config::model::{Cluster, Relations};
 use crate::dry_run::impact::predict_changes;
+use crate::report::catalog::metric_sets::{BlindSpot, NotVerified};
+use crate::report::{Condition, ConditionId};
 use crate::util::{Name, NameSet};
 
 #[derive(Debug, Default)]
@@ -14,6 +16,10 @@ pub(super) struct Concern {
     pub(super) exposed: NameSet,
     /// The daemons that must be seen to work: the changed ones, and all on the way of their samples.
     pub(super) watched: NameSet,
+    /// One of these must be up, or nothing shows that the change works. A new daemon may boot later, and is not listed.
+    pub(super) witnesses: NameSet,
+    /// The conditions that would say that a storage policy has no metric set for its changed schema.
+    pub(super) idle_policies: Vec<ConditionId>,
 }
 
 impl Concern {
@@ -35,11 +41,30 @@ impl Concern {
         let next: BTreeSet<&Name> = watched.iter().flat_map(|name| relations.groups_above(name)).collect();
         let downstream = relations.with_downstream_groups(next).into_iter().filter_map(|name| cluster.groups.get(name));
         watched.extend(downstream.flat_map(|group| &group.aggregators).cloned());
-        Concern { changed, exposed, watched }
+        let is_witness = |name: &&Name| previous.daemons.contains_key(*name) && cluster.is_managed(name);
+        let witnesses = changed.iter().filter(is_witness).cloned().collect();
+        Concern { changed, exposed, watched, witnesses, idle_policies: idle_policies(previous, cluster) }
     }
 
     /// For a configuration that was in effect already.
-    pub(super) fn of_all(cluster: &Cluster, exposed: NameSet) -> Concern {
-        Concern { changed: NameSet::default(), exposed, watched: cluster.daemons.keys().cloned().collect() }
+    pub(super) fn of_all(cluster: &Cluster) -> Concern {
+        let relations = Relations::of(cluster);
+        let all: NameSet = cluster.daemons.keys().cloned().collect();
+        let witnesses = all.iter().filter(|name| relations.group_of(name).is_none()).cloned().collect();
+        Concern { exposed: all.clone(), watched: all, witnesses, ..Concern::default() }
     }
+}
+
+/// While a plugin has no set, the status cannot tell a mistyped schema from that plugin's, and does not warn.
+fn idle_policies(previous: &Cluster, cluster: &Cluster) -> Vec<ConditionId> {
+    let earlier: BTreeMap<_, _> = previous.groups.values().flat_map(|group| &group.stores).collect();
+    let policies = cluster.groups.values().flat_map(|group| &group.stores);
+    let changed = policies
+        .filter(|(name, is)| earlier.get(name).is_some_and(|was| (&was.schema, &was.regex) != (&is.schema, &is.regex)));
+    let id = |name: &Name| {
+        let (groups, samplers) = Default::default();
+        let subject = format!("storage policy {name}");
+        Condition::from(NotVerified { groups, subject, reason: BlindSpot::NoSetsYet, samplers }).id()
+    };
+    changed.map(|(name, _)| id(name)).collect()
 }

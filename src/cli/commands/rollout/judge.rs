@@ -3,22 +3,22 @@
 //! It succeeds once the daemons have it, the minimum watch has passed, and each watched daemon has been seen to work
 //! since then. It fails if a new problem lasts, or too many daemons do not survive. The clock is that of the statuses.
 
-use std::fmt;
 use std::time::Duration;
 
 use itertools::Itertools;
-use serde::{Deserialize, Serialize};
 
-use super::casualties::{Casualties, PROBLEM_TIME, Toll};
+use super::casualties::{Casualties, PROBLEM_TIME, Toll, is_drained};
 use super::concern::Concern;
+use super::failure::{Blame, Failure};
 use super::problems::Problems;
 use super::snapshot::Snapshot;
+use super::verdicts::Precedent;
 use crate::config::model::{Cluster, MAX_AWAITED_INTERVAL};
+use crate::report::Condition;
 use crate::report::catalog::daemons::SamplerKeepsRestarting;
 use crate::report::catalog::meaning::Alarm;
 use crate::report::severity::{GRACE_PERIOD, age};
 use crate::report::status::Status;
-use crate::report::{Condition, ConditionId};
 use crate::util::words::pluralize;
 use crate::util::{Interval, Name, NameSet, printable};
 
@@ -34,41 +34,6 @@ pub enum Ruling {
     /// With remarks on what has not counted.
     Succeeded(Vec<String>),
     Failed(Box<Failure>),
-}
-
-#[derive(Debug)]
-pub struct Failure {
-    /// A clause in lower case.
-    outcome: String,
-    /// The details, one on each line.
-    causes: Vec<String>,
-    pub(super) blame: Blame,
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:\n{}", self.outcome, self.causes())
-    }
-}
-
-/// What a wait has held against a configuration.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct Blame {
-    conditions: Vec<(ConditionId, NameSet)>,
-    /// The daemons that have not survived, or whose samples were still awaited.
-    daemons: NameSet,
-    /// As in [`Concern`].
-    exposed: NameSet,
-}
-
-/// What earlier waits have found.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Precedent<'a> {
-    pub(super) has_passed: bool,
-    /// Whether `last_failure` was of the same configuration.
-    pub(super) has_failed: bool,
-    pub(super) last_failure: Option<&'a Blame>,
 }
 
 pub struct Judge<'a> {
@@ -105,24 +70,26 @@ impl<'a> Judge<'a> {
     ) -> Judge<'a> {
         let mut before = Snapshot::of(status, previous.unwrap_or(cluster));
         let own_failure = precedent.last_failure.filter(|_| precedent.has_failed);
-        let mut concern = match (previous, own_failure) {
-            (Some(previous), _) => Concern::of_change(previous, cluster),
-            (None, Some(blame)) => Concern::of_all(cluster, blame.exposed.clone()),
-            (None, None) if precedent.has_passed => Concern::of_all(cluster, NameSet::default()),
-            // No wait has judged this configuration yet.
-            (None, None) => {
-                for mistake in status.assessment.conditions.iter().filter(|it| is_mistake_of_active_file(it, status)) {
-                    before.conditions.remove(&mistake.id());
-                }
-                Concern::of_all(cluster, cluster.daemons.keys().cloned().collect())
-            }
-        };
-        concern.exposed.retain(|name| cluster.daemons.contains_key(name));
+        let mut concern = previous.map_or_else(|| Concern::of_all(cluster), |it| Concern::of_change(it, cluster));
         if let Some(blame) = own_failure {
-            blame.remove_from(&mut before);
+            blame.remove_conditions_from(&mut before, |_| true);
+            blame.remove_daemons_from(&mut before);
+            if previous.is_none() {
+                (concern.exposed, concern.idle_policies) = (blame.exposed.clone(), blame.ids());
+            }
+        } else if let Some(blame) = precedent.last_failure.filter(|_| precedent.replaces_failed) {
+            blame.remove_conditions_from(&mut before, |id| {
+                id.code.meaning().alarm == Alarm::Mistake || concern.idle_policies.contains(id)
+            });
+        } else if previous.is_none() && !precedent.has_passed {
+            for mistake in status.assessment.conditions.iter().filter(|it| is_mistake_of_active_file(it, status)) {
+                before.conditions.remove(&mistake.id());
+            }
         }
+        concern.exposed.retain(|name| cluster.daemons.contains_key(name));
         let blamed = precedent.last_failure.map_or_default(|blame| blame.daemons.clone());
-        let casualties = Casualties::new(&concern.exposed, &before, &blamed);
+        let is_of_change = previous.is_some() || own_failure.is_some();
+        let casualties = Casualties::new(&concern.exposed, &before, &blamed, is_of_change);
         let (problems, lacking) = Default::default();
         Judge { cluster, revision, before, concern, casualties, is_recovery: false, problems, lacking, watch: None }
     }
@@ -130,8 +97,9 @@ impl<'a> Judge<'a> {
     /// Judges the return to a configuration. `status` is from the time when it was last active.
     pub fn of_recovery(status: &Status, (cluster, revision): (&'a Cluster, i64), failure: &Failure) -> Judge<'a> {
         let nothing_new = Precedent { has_passed: true, ..Precedent::default() };
-        let judge = Judge::new(None, status, (cluster, revision), nothing_new);
-        let casualties = Casualties::new(&failure.blame.exposed, &judge.before, &failure.blame.daemons);
+        let mut judge = Judge::new(None, status, (cluster, revision), nothing_new);
+        failure.blame.remove_daemons_from(&mut judge.before);
+        let casualties = Casualties::new(&failure.blame.exposed, &judge.before, &failure.blame.daemons, true);
         Judge { casualties, is_recovery: true, ..judge }
     }
 
@@ -139,7 +107,7 @@ impl<'a> Judge<'a> {
     pub fn observe(&mut self, status: &Status) -> Ruling {
         let now = Snapshot::of(status, self.cluster);
         let toll = self.casualties.update(status, &now, status.rollout.revision >= Some(self.revision));
-        let needs_attention = |condition: &&Condition| condition.is_warning() || condition.needs_restart;
+        let needs_attention = |it: &&Condition| it.is_warning() || it.needs_restart || self.is_of_idle_policy(it);
         let conditions = status.assessment.conditions.iter().filter(needs_attention);
         let (problems, tolerated): (Vec<_>, Vec<_>) = conditions.partition(|it| self.is_new_problem(it, &now));
         let patience = if self.is_recovery { RECOVERY_TIME } else { PROBLEM_TIME };
@@ -159,8 +127,24 @@ impl<'a> Judge<'a> {
         }
         match self.awaited_step(status, &now).or_else(|| self.awaited_evidence(status, &now)) {
             Some(awaited) => Ruling::Waiting(awaited),
-            None => Ruling::Succeeded(self.remarks(status, &tolerated)),
+            None => {
+                self.missing_witnesses(status).unwrap_or_else(|| Ruling::Succeeded(self.remarks(status, &tolerated)))
+            }
         }
+    }
+
+    fn is_of_idle_policy(&self, condition: &Condition) -> bool {
+        self.concern.idle_policies.contains(&condition.id())
+    }
+
+    /// Fails if none of the daemons is up that could show whether the change works.
+    fn missing_witnesses(&self, status: &Status) -> Option<Ruling> {
+        let witnesses: NameSet = self.concern.witnesses.iter().filter(|it| !is_drained(it, status)).cloned().collect();
+        if witnesses.is_empty() || witnesses.iter().chain(&self.concern.changed).any(|it| self.casualties.was_up(it)) {
+            return None;
+        }
+        let cause = format!("down: {}. Start or drain these daemons first", witnesses.excerpt());
+        Some(Ruling::Failed(self.failure("no daemon is up to show that the configuration works", vec![cause]).into()))
     }
 
     /// Records that no instance leads. The next leader has to see everything again.
@@ -195,7 +179,9 @@ impl<'a> Judge<'a> {
             return Ruling::Waiting(format!("waiting to see whether this lasts: {}", lists.join("; ")));
         }
         let explaining = status.assessment.conditions.iter().filter(|it| !it.daemons().is_disjoint(&self.lacking));
-        let causes = lists.into_iter().chain(explaining.filter(|it| it.is_warning()).map(line)).collect();
+        let causes = lists.into_iter().chain(explaining.filter(|it| it.is_warning()).map(line));
+        let advice = "If the file is not the cause, drain these daemons, or a retry fails for them too";
+        let causes = causes.chain((!self.is_recovery).then(|| advice.to_owned())).collect();
         let outcome = format!("{} of {} did not survive the change", self.lacking.len(), pluralize(among, "daemon"));
         Ruling::Failed(self.failure(&outcome, causes).into())
     }
@@ -203,7 +189,8 @@ impl<'a> Judge<'a> {
     fn is_new_problem(&self, condition: &Condition, now: &Snapshot) -> bool {
         let alarm = condition.code.meaning().alarm;
         let is_left_to_casualties = condition.code == SamplerKeepsRestarting::CODE;
-        if condition.is_harmless || condition.needs_restart || alarm == Alarm::Lossless || is_left_to_casualties {
+        let is_harmless = condition.is_harmless && !self.is_of_idle_policy(condition);
+        if is_harmless || condition.needs_restart || alarm == Alarm::Lossless || is_left_to_casualties {
             return false;
         }
         let earlier = self.before.conditions.get(&condition.id());
@@ -302,43 +289,13 @@ impl Watch {
     }
 }
 
-impl Blame {
-    /// Withdraws the excuses for what the same configuration has caused before.
-    fn remove_from(&self, before: &mut Snapshot) {
-        for (id, daemons) in &self.conditions {
-            if let Some(mut excused) = before.conditions.remove(id).filter(|_| !daemons.is_empty()) {
-                excused.retain(|name| !daemons.contains(name));
-                before.conditions.insert(id.clone(), excused);
-            }
-        }
-        for name in &self.daemons {
-            before.down.remove(name);
-            before.up.insert(name.clone());
-        }
-        for name in self.conditions.iter().flat_map(|(_, daemons)| daemons).chain(&self.daemons) {
-            before.missing.remove(name);
-        }
-    }
-}
-
-impl Failure {
-    pub(super) fn causes(&self) -> String {
-        self.causes.iter().map(|cause| printable(cause)).join("\n")
-    }
-
-    /// Returns the failure on one line.
-    pub(super) fn summary(&self) -> String {
-        [&self.outcome].into_iter().chain(self.causes.first()).join(": ")
-    }
-}
-
 fn is_mistake_of_active_file(condition: &Condition, status: &Status) -> bool {
     condition.code.meaning().alarm == Alarm::Mistake
         && condition.since_ms.is_none_or(|since_ms| since_ms + SPREAD_MS >= status.configuration.since_ms)
 }
 
 /// Returns the least time for which the samples are watched: two intervals, and the time until maestro reports a fault.
-fn watch_time(cluster: &Cluster) -> Duration {
+pub(super) fn watch_time(cluster: &Cluster) -> Duration {
     let sampled = cluster.plugins.values().filter_map(|plugin| plugin.interval.as_ref());
     let fetched = cluster.groups.values().flat_map(|group| &group.updaters).map(|updater| &updater.interval);
     let intervals = sampled.chain(fetched).filter_map(Interval::duration);

@@ -4,6 +4,7 @@
 
 mod casualties;
 mod concern;
+mod failure;
 mod judge;
 mod problems;
 mod restore;
@@ -17,8 +18,10 @@ use anyhow::{bail, ensure};
 use clap::{ArgGroup, Args};
 
 use self::concern::Concern;
-pub use self::judge::{Failure, Judge, Precedent, Ruling};
-pub use self::verdicts::Verdicts;
+pub use self::failure::Failure;
+use self::judge::watch_time;
+pub use self::judge::{Judge, Ruling};
+pub use self::verdicts::{Precedent, Verdicts};
 use self::wait::{Ending, Wait, complete_status};
 use super::saving::{Interruptions, save};
 use crate::cli::output::{errln, outln};
@@ -78,7 +81,7 @@ pub(super) async fn apply(
 
     let before = complete_status(target).await;
     let previous = target.read().await.unwrap_or_default();
-    if is_atomic && let Err(obstacle) = check_atomic(prefix, before.as_ref(), &previous, cluster) {
+    if is_atomic && let Err(obstacle) = check_atomic(prefix, before.as_ref(), &previous, cluster, timeout) {
         bail!("the configuration of `{prefix}` was not changed: {obstacle}");
     }
     let mut verdicts = Verdicts::read(target).await?;
@@ -94,12 +97,13 @@ pub(super) async fn apply(
     let number = saved.edition.map(|edition| edition.number).or(saved.found).unwrap_or_default();
     let replaced = saved.found.filter(|_| is_changed);
     let previous_if_changed = is_changed.then_some(&previous);
-    let judge = Judge::new(previous_if_changed, before, (cluster, saved.revision), verdicts.about(&digest));
+    let judge =
+        Judge::new(previous_if_changed, before, (cluster, saved.revision), verdicts.about(&digest, saved.found));
     let wait = Wait { target, number, revision: saved.revision, timeout };
     let advice = || advice(number, replaced, is_changed, draft.origin.back_to.is_some());
     match wait.follow(judge, &mut interruptions).await {
         Ending::Succeeded(remarks) => {
-            verdicts.add(digest, None);
+            verdicts.add(digest, number, None);
             verdicts.write(target).await;
             errln!("{prefix}: the configuration is in effect");
             remarks.iter().for_each(|remark| errln!("{prefix}: {remark}"));
@@ -108,7 +112,7 @@ pub(super) async fn apply(
         Ending::Replaced(message) => bail!(message),
         Ending::Interrupted => bail!("interrupted, so it is unknown whether the configuration works. {}", advice()),
         Ending::Failed(failure) => {
-            verdicts.add(digest, Some(&failure));
+            verdicts.add(digest, number, Some(&failure));
             verdicts.write(target).await;
             let Some(replaced) = replaced.filter(|_| is_atomic) else { bail!("{failure}\n{}", advice()) };
             errln!("{prefix}: configuration {number} has failed: {failure}");
@@ -127,8 +131,20 @@ fn judgeable<'s>(prefix: &str, before: Option<&'s Status>) -> anyhow::Result<&'s
     Ok(status)
 }
 
-/// Fails if the change could not be judged, or would be undone only because a daemon is paused.
-fn check_atomic(prefix: &str, before: Option<&Status>, previous: &Cluster, cluster: &Cluster) -> anyhow::Result<()> {
+/// Fails if the change could not be judged, or would be undone only because of a pause or a short timeout.
+fn check_atomic(
+    prefix: &str,
+    before: Option<&Status>,
+    previous: &Cluster,
+    cluster: &Cluster,
+    timeout: Duration,
+) -> anyhow::Result<()> {
+    let watch = watch_time(cluster);
+    ensure!(timeout > watch, "the samples are watched for at least {} s. Give a longer --timeout", watch.as_secs());
+    ensure!(
+        before.is_some() || !previous.daemons.is_empty(),
+        "no maestro is running for `{prefix}`, or it waits for its first configuration. In that case, give --address"
+    );
     let status = judgeable(prefix, before)?;
     ensure!(!status.maestros.is_empty(), "maestro does not respond. Check it with `maestro_ctrl status`");
     if !status.paused.is_empty() {

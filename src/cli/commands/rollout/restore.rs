@@ -6,7 +6,8 @@ use anyhow::anyhow;
 use form_urlencoded::Serializer;
 use itertools::Itertools;
 
-use super::judge::{Failure, Judge};
+use super::failure::Failure;
+use super::judge::Judge;
 use super::snapshot::Snapshot;
 use super::wait::{Ending, Wait};
 use crate::cli::commands::exemption_options::MAX_REASON_CHARACTERS;
@@ -19,6 +20,7 @@ use crate::dry_run::impact::summarize;
 use crate::report::completeness::Completeness;
 use crate::report::severity::age;
 use crate::report::status::Status;
+use crate::util::words::pluralize;
 use crate::util::{NameSet, printable};
 
 /// Replaces the configuration of `failed` by the one numbered `earlier`, unless another has come since, and waits for
@@ -43,9 +45,13 @@ pub(super) async fn undo(
     };
     let judge = Judge::of_recovery(before, (&cluster, wait.revision), failure);
     let restored = format!("configuration {number} has failed. Configuration {earlier} is restored as {}", wait.number);
-    let outcome = match wait.follow(judge, interruptions).await {
-        Ending::Succeeded(_) => format!("{restored}, and its samples arrive"),
-        Ending::Failed(remaining) => format!("{restored}, but the cluster has not recovered:\n{}", remaining.causes()),
+    let ending = wait.follow(judge, interruptions).await;
+    let has_recovered = matches!(ending, Ending::Succeeded(_));
+    let outcome = match ending {
+        Ending::Succeeded(_) => format!("{restored}, and the cluster is as it was before the load"),
+        Ending::Failed(remaining) => {
+            format!("{restored}, but maestro has not seen the cluster recover:\n{}", remaining.causes())
+        }
         Ending::Replaced(message) => return anyhow!("{restored}, but {message}"),
         Ending::Interrupted => return anyhow!("interrupted: {restored}, and maestro continues to apply it"),
     };
@@ -56,7 +62,9 @@ pub(super) async fn undo(
     let cost = cost(target, lacking_data(before, previous), duration)
         .await
         .unwrap_or_else(|error| format!("What the attempt has cost is unknown: {error:#}"));
-    anyhow!([outcome, cost].into_iter().chain(left_to_restart(before, &status, &cluster)).join("\n"))
+    let mut restarts = left_to_restart(before, &status, &cluster);
+    restarts.extend((restarts.is_empty() && has_recovered).then(|| "No ldmsd needs a restart".to_owned()));
+    anyhow!([outcome, cost].into_iter().chain(restarts).join("\n"))
 }
 
 async fn store<'a>(
@@ -84,7 +92,7 @@ async fn store<'a>(
 /// Returns the samplers that lacked data in a status.
 fn lacking_data(status: &Status, cluster: &Cluster) -> NameSet {
     let Snapshot { missing, down, .. } = Snapshot::of(status, cluster);
-    let losing = status.assessment.conditions.iter().filter(|it| it.lost.is_some()).flat_map(|it| &it.names);
+    let losing = status.assessment.conditions.iter().filter(|it| it.lost > Some(0)).flat_map(|it| &it.names);
     let relations = Relations::of(cluster);
     let all = missing.union(&down).chain(losing);
     all.filter(|name| cluster.daemons.contains_key(*name) && relations.group_of(name).is_none()).cloned().collect()
@@ -107,8 +115,12 @@ async fn cost(target: &EtcdTarget, excused: NameSet, duration: Duration) -> anyh
     let of_excused = if excused.is_empty() { [0; 3] } else { totals(Some(excused.folded())).await? };
     let [no_data, partial, unobserved] = std::array::from_fn(|at| all[at].saturating_sub(of_excused[at]) / 1_000);
     let unobserved = if unobserved > 0 { format!(", and {unobserved} were not observed") } else { String::new() };
+    let omitted = match excused.len() {
+        0 => String::new(),
+        count => format!(" That omits {} with earlier gaps.", pluralize(count, "node")),
+    };
     Ok(format!(
-        "In the {seconds} s of the attempt, {no_data} node-seconds had no data, {partial} had partial data{unobserved}. \
+        "In the {seconds} s of the attempt, about {no_data} node-seconds had no data, {partial} had partial data{unobserved}.{omitted} \
          `maestro_ctrl report` has the causes"
     ))
 }
@@ -117,12 +129,14 @@ async fn cost(target: &EtcdTarget, excused: NameSet, duration: Duration) -> anyh
 fn left_to_restart(before: &Status, status: &Status, cluster: &Cluster) -> Vec<String> {
     let [was, is] = [before, status].map(|status| Snapshot::of(status, cluster));
     let down: NameSet = is.down.difference(&was.down).cloned().collect();
-    let mut lines = Vec::from_iter((!down.is_empty()).then(|| format!("Start the ldmsd of {}", down.excerpt())));
+    let mut lines = Vec::from_iter(
+        (!down.is_empty()).then(|| format!("Start the ldmsd of {}, unless a supervisor does", down.excerpt())),
+    );
     for condition in status.assessment.conditions.iter().filter(|condition| condition.needs_restart) {
         if was.conditions.get(&condition.id()).is_none_or(|earlier| !condition.daemons().is_subset(earlier)) {
             let what = printable(&condition.what);
             lines.push(format!("Only a restart of {} ends this: {what}", condition.daemons().excerpt()));
         }
     }
-    if lines.is_empty() { vec!["No ldmsd needs a restart".to_owned()] } else { lines }
+    lines
 }

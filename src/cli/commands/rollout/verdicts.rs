@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::judge::{Blame, Failure, Precedent};
+use super::failure::{Blame, Failure};
 use crate::cli::output::errln;
 use crate::cli::selection::EtcdTarget;
 use crate::config_store::{StateKey, StateKind};
@@ -12,7 +12,19 @@ use crate::config_store::{StateKey, StateKind};
 #[serde(default)]
 pub struct Verdicts {
     passed: Option<String>,
-    failed: Option<(String, Blame)>,
+    /// With its number in the history.
+    failed: Option<(String, u32, Blame)>,
+}
+
+/// What earlier waits have found.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Precedent<'a> {
+    pub(super) has_passed: bool,
+    /// Whether `last_failure` was of the same configuration.
+    pub(super) has_failed: bool,
+    /// Whether it was of the configuration that was active before the load.
+    pub(super) replaces_failed: bool,
+    pub(super) last_failure: Option<&'a Blame>,
 }
 
 fn key() -> StateKey {
@@ -25,22 +37,23 @@ impl Verdicts {
         Ok(state.entries.get(&key()).and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default())
     }
 
-    /// Returns what is known about the configuration with this digest.
-    pub fn about(&self, digest: &str) -> Precedent<'_> {
+    /// Returns what is known about the configuration with this digest. `found` is the number of the one that was active.
+    pub fn about(&self, digest: &str, found: Option<u32>) -> Precedent<'_> {
         Precedent {
             has_passed: self.passed.as_deref() == Some(digest),
-            last_failure: self.failed.as_ref().map(|(_, blame)| blame),
-            has_failed: self.failed.as_ref().is_some_and(|(failed, _)| failed == digest),
+            last_failure: self.failed.as_ref().map(|(.., blame)| blame),
+            replaces_failed: self.failed.as_ref().is_some_and(|(_, number, _)| Some(*number) == found),
+            has_failed: self.failed.as_ref().is_some_and(|(failed, ..)| failed == digest),
         }
     }
 
     /// Adds the result of a wait.
-    pub fn add(&mut self, digest: String, failure: Option<&Failure>) {
+    pub fn add(&mut self, digest: String, number: u32, failure: Option<&Failure>) {
         if let Some(failure) = failure {
             self.passed.take_if(|passed| *passed == digest);
-            self.failed = Some((digest, failure.blame.clone()));
+            self.failed = Some((digest, number, failure.blame.clone()));
         } else {
-            self.failed.take_if(|(failed, _)| *failed == digest);
+            self.failed.take_if(|(failed, ..)| *failed == digest);
             self.passed = Some(digest);
         }
     }

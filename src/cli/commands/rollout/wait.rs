@@ -5,7 +5,8 @@ use std::time::Duration;
 use itertools::Itertools;
 use tokio::time::{Instant, sleep};
 
-use super::judge::{Failure, Judge, Ruling};
+use super::failure::Failure;
+use super::judge::{Judge, Ruling};
 use crate::cli::commands::drain::wait::{PATIENCE, POLL_INTERVAL, leader_status};
 use crate::cli::commands::saving::Interruptions;
 use crate::cli::output::errln;

@@ -18,8 +18,9 @@ const DEFAULT_GAP: f64 = 0.1;
 pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
     // The aggregators that are left after a failure.
     let working = |group: &AggregatorGroup| group.aggregators.len().saturating_sub(1).max(1);
+    let allowed = |group: &AggregatorGroup| SETS_PER_SECOND * gap_factor(cluster, relations, group);
     let may_exceed = |(name, group): (&Name, &AggregatorGroup)| {
-        highest_rate(cluster, relations, name) > SETS_PER_SECOND * working(group) as f64
+        highest_rate(cluster, relations, name) > allowed(group) * working(group) as f64
     };
     if !cluster.groups.iter().any(may_exceed) {
         return;
@@ -36,7 +37,7 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
     for (name, load) in loads {
         let group = &cluster.groups[name];
         let rate: f64 = load.iter().map(|(interval, sets)| *sets as f64 / interval.as_secs_f64()).sum();
-        let allowed = SETS_PER_SECOND * gap_factor(cluster, relations, group);
+        let allowed = allowed(group);
         let needed = (rate / allowed).ceil() as usize;
         if needed > working(group) {
             report.note_at(
@@ -45,7 +46,7 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
                     "`{name}` fetches at least {rate:.0} metric sets per second with {}, and each may fetch {allowed:.0}",
                     pluralize(group.aggregators.len(), "aggregator")
                 ),
-                format!("give the group {} aggregators, one of them for a failover, or use longer intervals", needed + 1),
+                format!("give the group {} aggregators, one of them for a failover, or use longer intervals or wider offsets", needed + 1),
             );
         }
     }
@@ -68,17 +69,17 @@ fn highest_rate(cluster: &Cluster, relations: &Relations, group: &Name) -> f64 {
         .sum()
 }
 
-/// Returns by how much written offsets widen the gap to the next level; at least 1.
+/// Returns the gap to the next level, as a multiple of the default one. Only written offsets change it.
 fn gap_factor(cluster: &Cluster, relations: &Relations, group: &AggregatorGroup) -> f64 {
     let ticks = |updater: &Updater| Ticks::of(Some(&updater.interval), updater.offset.as_ref());
     let above = group.aggregators.iter().flat_map(|aggregator| relations.groups_above(aggregator));
     let next = above.filter_map(|name| cluster.groups.get(name)).flat_map(|next| &next.updaters);
     let factors = next.flat_map(|later| {
         group.updaters.iter().filter_map(ticks).map(move |own| {
-            let written = ticks(later).filter(|_| !later.has_default_offset);
-            let gap = written.map_or_default(|later| later.until_next(own.next_after(WallTime::ORIGIN)));
-            gap.min(own.interval()).div_duration_f64(own.interval()) / DEFAULT_GAP
+            let written = ticks(later).filter(|_| !later.has_default_offset && later.mode == UpdaterMode::Pull);
+            let gap = written.map(|later| later.until_next(own.next_after(WallTime::ORIGIN)));
+            gap.map_or(1.0, |gap| gap.min(own.interval()).div_duration_f64(own.interval()) / DEFAULT_GAP)
         })
     });
-    factors.reduce(f64::min).map_or(1.0, |factor| factor.max(1.0))
+    factors.reduce(f64::min).unwrap_or(1.0)
 }
