@@ -190,7 +190,8 @@ aggregators:
         );
         sandbox.write("c.yaml", yaml);
         let run = sandbox.run("maestro_ctrl check --strict c.yaml");
-        assert_eq!(run.code, Some(0), "{run:?}");
+        // So narrow a gap is also a warning.
+        assert_eq!(run.code, Some(i32::from(next.contains("170ms"))), "{run:?}");
         assert_eq!(run.stderr.matches("per second").count(), usize::from(needed.is_some()), "{run:?}");
         assert!(needed.is_none_or(|count| run.stderr.contains(&format!("the group {count} aggregators"))), "{run:?}");
     }
