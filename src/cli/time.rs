@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use itertools::Itertools;
 use jiff::civil::DateTime;
 use jiff::fmt::temporal::Pieces;
 use jiff::tz::Offset;
@@ -25,7 +26,13 @@ static TERM: LazyLock<Regex> = LazyLock::new(|| expression(r"\P{L}*\p{L}+|\P{L}+
 
 static TWO_NUMBERS: LazyLock<Regex> = LazyLock::new(|| expression(r"^[0-9]+:[0-9]+$"));
 
-/// The forms that jiff does not parse: an hour with one digit, and a space before the zone.
+/// Slurm would read this as a number of days and hours.
+static YEAR_AND_NUMBER: LazyLock<Regex> = LazyLock::new(|| expression(r"^[0-9]{4}-[0-9]{1,2}$"));
+
+/// The forms that jiff does not parse: a month, an offset directly after a day, an hour with one digit, and a space
+/// before the zone. Without a space, `-08:00` after a day may be a time.
+static MONTH: LazyLock<Regex> = LazyLock::new(|| expression(r"^([0-9]{4}-[0-9]{2})( |$)"));
+static DAY_WITH_OFFSET: LazyLock<Regex> = LazyLock::new(|| expression(r"^([0-9]{4}-[0-9]{2}-[0-9]{2})(?: ?(\+)| (-))"));
 static SHORT_HOUR: LazyLock<Regex> = LazyLock::new(|| expression(r"[ T]([0-9]):"));
 static ZONE: LazyLock<Regex> = LazyLock::new(|| expression(r"\s*(?:(?:Z|UTC|GMT)$|([+-]))"));
 
@@ -42,6 +49,8 @@ pub enum TimeError {
     AmbiguousUnit,
     #[error("two numbers can mean hours and minutes, or minutes and seconds. Use HH:MM:SS, or units as in `2h30m`")]
     AmbiguousFields,
+    #[error("this can mean a month, or days and hours. Write a month as in `2026-12`, and a duration with units")]
+    AmbiguousMonth,
     #[error("this time is in the future")]
     InTheFuture,
     #[error("the end must be in the future")]
@@ -56,6 +65,9 @@ pub enum TimeError {
 /// The text is not a duration, or has two meanings.
 pub fn parse_duration(text: &str) -> Result<Duration, TimeError> {
     let text = text.trim();
+    if YEAR_AND_NUMBER.is_match(text) {
+        return Err(TimeError::AmbiguousMonth);
+    }
     if let Some(fields) = SLURM_DURATION.captures(text) {
         let field = |index| fields.get(index).map_or("0", |field| field.as_str());
         let with_units = if fields.get(1).is_some() {
@@ -118,7 +130,7 @@ fn time_ago(text: &str, now: SystemTime) -> Result<Duration, TimeError> {
         }
         None if text.trim() == "now" => Ok(Duration::ZERO),
         None => parse_duration(text.trim().trim_end_matches(" ago")).map_err(|error| match error {
-            TimeError::AmbiguousUnit => error,
+            TimeError::AmbiguousUnit | TimeError::AmbiguousMonth => error,
             _ => TimeError::NotATime,
         }),
     }
@@ -131,24 +143,37 @@ enum PointInTime {
 }
 
 fn point_in_time(text: &str, now: SystemTime) -> Option<PointInTime> {
-    let today = Offset::UTC.to_datetime(Timestamp::try_from(now).ok()?).date();
-    let day = |ahead: i64| today.saturating_add(ahead.days()).to_string();
-    let text = text.trim().to_ascii_uppercase().replace("TODAY", &day(0)).replace("YESTERDAY", &day(-1));
-    // In another zone, today's date may be one day ahead of or behind the date in UTC. A bare number is no time of day.
-    let days = [1, 0, -1, -2].into_iter().filter(|_| text.contains(':'));
+    let text = text.split_whitespace().join(" ").to_ascii_uppercase();
+    let instant = Timestamp::try_from(now).ok()?;
+    let day_in = |zone: Offset, ahead: i64| zone.to_datetime(instant).date().saturating_add(ahead.days()).to_string();
+    let with_days_of = |zone: Offset| text.replace("TODAY", &day_in(zone, 0)).replace("YESTERDAY", &day_in(zone, -1));
+    // `today` is the day of the zone that the text names.
+    let text = with_days_of(local_time(&with_days_of(Offset::UTC)).map_or(Offset::UTC, |(_, zone)| zone));
+    let day = |ahead: i64| day_in(Offset::UTC, ahead);
+    // A bare number or offset is no time of day.
+    let is_time_of_day = text.contains(':') && !text.starts_with(['+', '-']);
+    // In another zone, today's date may be one day ahead of or behind the date in UTC.
+    let days = [1, 0, -1, -2].into_iter().filter(|_| is_time_of_day);
     let mut occurrences = days.filter_map(|ahead| dated(&format!("{} {text}", day(ahead))));
     dated(&text).map(PointInTime::Dated).or_else(|| occurrences.find(|then| *then <= now).map(PointInTime::TimeOfDay))
 }
 
 /// Parses a date with an optional time and offset. Covers every form of `date -I` and `date --rfc-3339`.
 fn dated(text: &str) -> Option<SystemTime> {
-    let text = ZONE.replace_all(text, "$1");
+    let (local, zone) = local_time(text)?;
+    let since_epoch =
+        local.duration_since(DateTime::constant(1970, 1, 1, 0, 0, 0, 0)) - zone.duration_since(Offset::UTC);
+    UNIX_EPOCH.checked_add(since_epoch.try_into().ok()?)
+}
+
+fn local_time(text: &str) -> Option<(DateTime, Offset)> {
+    let text = MONTH.replace(text, "$1-01$2");
+    let text = DAY_WITH_OFFSET.replace(&text, "$1 00:00$2$3");
+    let text = ZONE.replace_all(&text, "$1");
     let text = SHORT_HOUR.replace(&text, " 0$1:");
     let pieces = Pieces::parse(&*text).ok().filter(|pieces| pieces.time_zone_annotation().is_none())?;
     let local = pieces.date().to_datetime(pieces.time().unwrap_or_default());
-    let offset = pieces.to_numeric_offset().unwrap_or(Offset::UTC).duration_since(Offset::UTC);
-    let since_epoch = local.duration_since(DateTime::constant(1970, 1, 1, 0, 0, 0, 0)) - offset;
-    UNIX_EPOCH.checked_add(since_epoch.try_into().ok()?)
+    Some((local, pieces.to_numeric_offset().unwrap_or(Offset::UTC)))
 }
 
 #[cfg(test)]
@@ -188,6 +213,16 @@ mod tests {
             ("2026-02-28 UTC", 34.0),
             ("2026-02-28 23:00:00 +0100", 12.0),
             ("today 8:30", 1.5),
+            ("2026-02-28  22:00", 12.0),
+            ("2026-02-28 +01:00", 35.0),
+            ("2026-02-28+01:00", 35.0),
+            ("2026-02-28 -08:00", 26.0),
+            ("yesterday +02:00", 36.0),
+            ("today +15:00", 1.0),
+            ("today -11:00", 23.0),
+            ("2026-03", 10.0),
+            ("2026-03 +01:00", 11.0),
+            ("365-00", 8_760.0),
             ("2026-03-01T11:00:00+02:00", 1.0),
             ("2026-03-01T11:00:00.000+02:00", 1.0),
             ("2026-03-01T02:00:00,000000000-07:00", 1.0),
@@ -204,11 +239,17 @@ mod tests {
             ("soon", TimeError::NotATime),
             ("8", TimeError::NotATime),
             ("25:00", TimeError::NotATime),
+            ("-01:30", TimeError::NotATime),
+            ("+02:00", TimeError::NotATime),
             ("2026-02-30", TimeError::NotATime),
             ("2026-02-28 22:00 CET", TimeError::NotATime),
             ("2026-02-28T22:00[Europe/Berlin]", TimeError::NotATime),
             ("30M", TimeError::AmbiguousUnit),
             ("2026-03-02", TimeError::InTheFuture),
+            ("2026-04", TimeError::InTheFuture),
+            ("2026-13", TimeError::AmbiguousMonth),
+            ("2026-3", TimeError::AmbiguousMonth),
+            ("2026-02-28-08:00", TimeError::NotATime),
             ("2026-03-01T09:00:00-02:00", TimeError::InTheFuture),
         ] {
             assert_eq!(time_ago(text, now()), Err(expected), "{text}");
@@ -231,6 +272,8 @@ mod tests {
             ("48:30:00", 48.5),
             ("999y", 999.0 * 365.25 * 24.0),
             ("2026-03-01T13:00:00+01:00", 2.0),
+            ("2026-03-02 +01:00", 13.0),
+            ("2026-04", 734.0),
         ] {
             assert_eq!(time_left(text, now()).map(hours), Ok(expected), "{text}");
         }
@@ -255,6 +298,28 @@ mod tests {
             ("9999-12-31T23:59:59-01:00", TimeError::TooFar),
         ] {
             assert_eq!(time_left(text, now()), Err(expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn each_example_of_the_manual_works_with_each_of_its_options() {
+        let manual = include_str!("../guide/command_line.md");
+        let rows = manual.lines().skip_while(|line| *line != "## Time formats").skip(4);
+        let rows = Vec::from_iter(rows.take_while(|line| line.starts_with('|')));
+        assert!(rows.len() >= 6, "{rows:?}");
+        let later = humantime::parse_rfc3339("2027-03-01T10:00:00Z").unwrap();
+        for row in rows {
+            let cells = Vec::from_iter(row.split('|'));
+            for example in cells[2].split('`').skip(1).step_by(2) {
+                let text = example.trim_matches(['\'', '"']).replace("$(date -Is)", "2026-12-24T08:30:00+01:00");
+                for (option, parsed) in [
+                    ("--for", time_left(&text, now())),
+                    ("--since", time_ago(&text, later)),
+                    ("--until", time_ago(&text, later)),
+                ] {
+                    assert!(parsed.is_ok() || !cells[3].contains(option), "{option} {text}: {parsed:?}");
+                }
+            }
         }
     }
 

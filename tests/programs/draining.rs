@@ -130,3 +130,12 @@ async fn wait_continues_through_a_restart_of_maestro() {
     assert!(undrain.wait().unwrap().success());
     assert_eq!(site.reports()["agg-2"].collects.len(), 3);
 }
+
+#[test]
+fn end_of_a_drain_under_another_option_gets_a_tip() {
+    let site = Site::without_daemons();
+    for line in ["drain sampler-1 --until 17:00", "drain sampler-1 --until", "pause sampler-1 --until=2h"] {
+        let run = site.ctrl(line);
+        assert!(run.code == Some(2) && run.stderr.contains("use --for"), "{run:?}");
+    }
+}

@@ -24,6 +24,11 @@ pub(super) struct ExemptionOptions {
     /// End automatically after this time, such as 30m, 2h, 7d or 7-00:00:00
     #[arg(long = "for", value_name = "TIME", value_parser = parse_time_left)]
     lasts: Option<Duration>,
+
+    // Without this, the error would suggest `--until-up`.
+    #[arg(long = "until", value_name = "TIME", hide = true, num_args = 0..=1, default_missing_value = "")]
+    #[arg(value_parser = |_: &str| Err::<(), _>("to give an end, use --for, as in --for '2026-12-24 08:30' or --for 2h"))]
+    _until: Option<()>,
 }
 
 pub(super) fn parse_reason(text: &str) -> Result<String, String> {
