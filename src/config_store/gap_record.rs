@@ -7,9 +7,11 @@ use std::{fs, io};
 
 use tokio::task::spawn_blocking;
 
+use super::gap_cache::PageCache;
 use super::{EtcdStore, LocalCopies, StateKey, StateKind};
-use crate::report::completeness::record::expired;
+use crate::report::completeness::record::{expired, is_needed, is_page};
 use crate::report::completeness::{Journal, Pages};
+use crate::report::now_ms;
 
 /// Where the pages are, and the name of the cluster there.
 #[derive(Debug, Clone)]
@@ -19,14 +21,16 @@ pub(crate) enum GapStore {
 }
 
 impl GapStore {
-    pub(crate) async fn read(&self) -> anyhow::Result<Pages> {
+    /// Returns all pages, with the texts that a period needs which begins at `from_ms`.
+    pub(crate) async fn read(&self, from_ms: u64) -> anyhow::Result<Pages> {
+        self.read_with(&mut PageCache::default(), from_ms).await
+    }
+
+    async fn read_with(&self, cache: &mut PageCache, from_ms: u64) -> anyhow::Result<Pages> {
         match self.clone() {
-            GapStore::Etcd(store, prefix) => {
-                let state = store.state(&prefix)?.read(StateKind::Gaps).await?;
-                Ok(state.entries.into_iter().map(|(key, text)| (key.name, text)).collect())
-            }
+            GapStore::Etcd(store, prefix) => Ok(cache.read(&mut store.state(&prefix)?, from_ms, now_ms()).await?),
             GapStore::Directory(copies, cluster) => {
-                Ok(spawn_blocking(move || read_directory(&copies, &cluster)).await??)
+                Ok(spawn_blocking(move || read_directory(&copies, &cluster, from_ms)).await??)
             }
         }
     }
@@ -50,15 +54,18 @@ impl GapStore {
     }
 }
 
-/// Skips a page that has been deleted meanwhile, or is damaged.
-fn read_directory(copies: &LocalCopies, cluster: &str) -> io::Result<Pages> {
+/// Skips a page that has been deleted meanwhile, or cannot be read.
+fn read_directory(copies: &LocalCopies, cluster: &str, from_ms: u64) -> io::Result<Pages> {
     let files = match fs::read_dir(copies.gaps_path(cluster)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Pages::new()),
         files => files?.flatten(),
     };
-    Ok(files
-        .filter_map(|file| Some((file.file_name().into_string().ok()?, fs::read_to_string(file.path()).ok()?)))
-        .collect())
+    let page = |file: fs::DirEntry| {
+        let name = file.file_name().into_string().ok().filter(|name| is_page(name))?;
+        let bytes = if is_needed(&name, from_ms) { fs::read(file.path()).ok()? } else { Vec::new() };
+        Some((name, String::from_utf8_lossy(&bytes).into_owned()))
+    };
+    Ok(files.filter_map(page).collect())
 }
 
 /// The journal of this process, and the place of the whole record. Without a place, the journal is all there is.
@@ -66,11 +73,16 @@ fn read_directory(copies: &LocalCopies, cluster: &str) -> io::Result<Pages> {
 pub(crate) struct GapRecord {
     journal: Mutex<Journal>,
     store: OnceLock<GapStore>,
+    cache: tokio::sync::Mutex<PageCache>,
 }
 
 impl GapRecord {
     pub(crate) fn new() -> GapRecord {
-        GapRecord { journal: Mutex::new(Journal::new(rand::random())), store: OnceLock::new() }
+        GapRecord {
+            journal: Mutex::new(Journal::new(rand::random())),
+            store: OnceLock::new(),
+            cache: tokio::sync::Mutex::default(),
+        }
     }
 
     /// Only the first call counts.
@@ -83,10 +95,18 @@ impl GapRecord {
         self.journal.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) async fn read_stored(&self) -> anyhow::Result<Pages> {
+    /// Like [`GapStore::read`], but asks etcd only for what has changed since an earlier call.
+    pub(crate) async fn read_stored(&self, from_ms: u64) -> anyhow::Result<Pages> {
         match self.store.get() {
-            Some(store) => store.read().await,
+            Some(store) => store.read_with(&mut *self.cache.lock().await, from_ms).await,
             None => Ok(Pages::new()),
+        }
+    }
+
+    /// Frees the memory of the pages that no report has used for a while.
+    pub(crate) fn forget_idle_pages(&self) {
+        if let Ok(mut cache) = self.cache.try_lock() {
+            cache.forget_if_idle(now_ms());
         }
     }
 
@@ -102,6 +122,6 @@ impl GapRecord {
 
     pub(crate) async fn delete_expired(&self, now_ms: u64) -> anyhow::Result<()> {
         let Some(store) = self.store.get() else { return Ok(()) };
-        store.write(expired(&store.read().await?, now_ms).into_iter().map(|name| (name, None)).collect()).await
+        store.write(expired(&store.read(0).await?, now_ms).into_iter().map(|name| (name, None)).collect()).await
     }
 }

@@ -11,6 +11,7 @@ mod etcd_keys;
 mod exemption_file;
 mod exemptions;
 mod file;
+mod gap_cache;
 mod gap_record;
 pub mod layout;
 mod local_copies;

@@ -15,6 +15,7 @@ mod other_instances;
 mod page;
 mod paths;
 mod relay;
+mod reports;
 mod server;
 
 pub(crate) use cache::Freshness;

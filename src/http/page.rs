@@ -13,7 +13,7 @@ const CSS_CONTENT_TYPE: &str = "text/css";
 const JS_CONTENT_TYPE: &str = "text/javascript";
 
 /// The path, content type and contents of each asset of the web UI.
-const ASSETS: [(&str, &str, &str); 13] = [
+const ASSETS: [(&str, &str, &str); 17] = [
     ("/page.css", CSS_CONTENT_TYPE, include_str!("page/page.css")),
     ("/conditions.js", JS_CONTENT_TYPE, include_str!("page/conditions.js")),
     ("/data.js", JS_CONTENT_TYPE, include_str!("page/data.js")),
@@ -22,10 +22,14 @@ const ASSETS: [(&str, &str, &str); 13] = [
     ("/grid.js", JS_CONTENT_TYPE, include_str!("page/grid.js")),
     ("/hierarchy.js", JS_CONTENT_TYPE, include_str!("page/hierarchy.js")),
     ("/hostlist.js", JS_CONTENT_TYPE, include_str!("page/hostlist.js")),
+    ("/incidents.js", JS_CONTENT_TYPE, include_str!("page/incidents.js")),
+    ("/link.js", JS_CONTENT_TYPE, include_str!("page/link.js")),
     ("/nodes.js", JS_CONTENT_TYPE, include_str!("page/nodes.js")),
     ("/page.js", JS_CONTENT_TYPE, include_str!("page/page.js")),
     ("/story.js", JS_CONTENT_TYPE, include_str!("page/story.js")),
     ("/table.js", JS_CONTENT_TYPE, include_str!("page/table.js")),
+    ("/timeline.css", CSS_CONTENT_TYPE, include_str!("page/timeline.css")),
+    ("/timeline.js", JS_CONTENT_TYPE, include_str!("page/timeline.js")),
     ("/words.js", JS_CONTENT_TYPE, include_str!("page/words.js")),
 ];
 

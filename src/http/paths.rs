@@ -21,21 +21,22 @@ use tokio::time::Instant;
 use super::cache::{Freshness, TtlCache};
 use super::control_loop::{ControlLoop, ControlLoopUnavailable, ControlQuery, Overview};
 use super::host::AllowedHosts;
-use super::other_instances::{OWN_DATA_QUERY, merged_placement_inputs, merged_status, unstored_pages};
+use super::other_instances::{OWN_DATA_QUERY, merged_placement_inputs, merged_status};
+use super::reports::Reports;
 use super::{
     CLUSTER_HEADER, ConfigSource, FRESH_HEADER, Identity, Metrics, WAITING_HEADER, host, page, relay, resolve_addresses,
 };
 use crate::config::model::{Cluster, Relations, UnknownNames, search_daemons};
 use crate::config_store::GapRecord;
-use crate::report::completeness::{Completeness, DEFAULT_PERIOD};
+use crate::report::completeness::{DEFAULT_PERIOD, Index};
 use crate::report::status::text::overview;
-use crate::report::status::{NodeFilter, Status, alike, daemon_details};
-use crate::report::{Code, EventFilter, EventRecorder, now_ms, select};
+use crate::report::status::{DaemonSummary, NodeFilter, Status, alike, daemon_details};
+use crate::report::{Code, EventFilter, EventRecorder, select};
 
 /// The response to an unknown path or an unsupported method.
 const USAGE: &str = "maestro serves only GET requests for these paths: / /livez /readyz /metrics /status /nodes?name=NAME \
                      /story?name=NAME /events?since_s=3600&name=NAME&code=CODE \
-                     /report?since_s=86400&until_s=0&name=NAME /placement /identity\n";
+                     /report?since_s=86400&until_s=0&name=NAME /timeline?since_s=86400 /placement /identity\n";
 
 /// The data sources and caches that all handlers share.
 struct Sources {
@@ -43,7 +44,7 @@ struct Sources {
     control_loop: ControlLoop,
     metrics: Metrics,
     recorder: EventRecorder,
-    gap_record: Arc<GapRecord>,
+    reports: Reports,
     /// The status of this instance alone, as JSON.
     own_json: TtlCache<Bytes>,
     /// The status merged from all instances.
@@ -84,7 +85,7 @@ pub(super) fn router(
         control_loop: ControlLoop::new(queries),
         metrics,
         recorder,
-        gap_record,
+        reports: Reports::new(gap_record),
         own_json: TtlCache::default(),
         merged: TtlCache::default(),
         merged_json: TtlCache::default(),
@@ -97,6 +98,7 @@ pub(super) fn router(
         .route("/story", get(story))
         .route("/events", get(events))
         .route("/report", get(report))
+        .route("/timeline", get(timeline))
         .route("/placement", get(placement))
         .route_layer(from_fn_with_state(Arc::clone(&sources), relay_if_spare))
         .route("/", get(index))
@@ -243,6 +245,9 @@ struct DaemonDetailQuery {
     name: Option<String>,
     /// Like `name`, but tolerates unknown names, and accepts a part of a name.
     search: Option<String>,
+    /// Requests a summary, with the details of only the worst daemons.
+    #[serde(default)]
+    summary: bool,
 }
 
 /// Serves `/story`: the detailed status of the daemons that `name` selects.
@@ -252,14 +257,20 @@ async fn story(
 ) -> Result<Response, ControlLoopUnavailable> {
     let (overview, status) = sources.cluster_status().await?;
     let cluster = cluster_in_effect(&overview, &status);
-    let is_search = query.name.is_none();
+    let (is_search, is_summary) = (query.name.is_none(), query.summary);
     let Some(name) = resolve_names(query.name.or(query.search), &cluster).await else {
         return Ok(error_response(StatusCode::BAD_REQUEST, &"/story needs name=HOSTLIST"));
     };
+    let for_summary = Arc::clone(&status);
     let search = move |relations: &mut RelationsCache| {
         let name = if is_search { search_daemons(&cluster, &name).unwrap_or(name) } else { name };
         daemon_details(&cluster, relations.of(&cluster), &status, &name)
     };
+    if is_summary {
+        let summary =
+            move |relations: &mut RelationsCache| search(relations).map(|all| DaemonSummary::of(all, &for_summary));
+        return json_or_error(&overview, sources.search(summary).await?, StatusCode::NOT_FOUND).await;
+    }
     json_or_error(&overview, sources.search(search).await?, StatusCode::NOT_FOUND).await
 }
 
@@ -298,7 +309,9 @@ async fn events(State(sources): Shared, Query(query): Query<EventsQuery>) -> Res
                 // An incident may have begun at any time.
                 let record = recorder.since(Duration::MAX);
                 let filter = EventFilter::of(&cluster, &[name], &record)?;
-                select(record, since, Some(&filter))
+                let mut events = select(record, since, Some(&filter));
+                events.iter_mut().for_each(|event| event.show_address_of(&filter.names, &cluster));
+                events
             }
             None => recorder.since(since),
         };
@@ -314,19 +327,36 @@ async fn report(
     State(sources): Shared,
     Query(query): Query<Vec<(String, String)>>,
 ) -> Result<Response, ControlLoopUnavailable> {
+    if query.iter().any(|(key, _)| key == OWN_DATA_QUERY) {
+        let overview = sources.control_loop.overview().await?;
+        return json_or_error(&overview, Ok::<_, String>(sources.reports.own_pages()), StatusCode::OK).await;
+    }
+    from_record(&sources, query, Index::report).await
+}
+
+async fn timeline(
+    State(sources): Shared,
+    Query(query): Query<Vec<(String, String)>>,
+) -> Result<Response, ControlLoopUnavailable> {
+    from_record(&sources, query, Index::timeline).await
+}
+
+async fn from_record<T: Serialize + Send + 'static>(
+    sources: &Sources,
+    query: Vec<(String, String)>,
+    compute: fn(&Index, &Cluster, &[String]) -> Result<T, UnknownNames>,
+) -> Result<Response, ControlLoopUnavailable> {
     let overview = sources.control_loop.overview().await?;
-    let own = sources.gap_record.journal().pages();
     let (mut since_s, mut until_s, mut hostlists) = (None, 0, Vec::new());
     for (key, value) in query {
         match (key.as_str(), value.parse()) {
-            (OWN_DATA_QUERY, _) => return json_or_error(&overview, Ok::<_, String>(own), StatusCode::OK).await,
             ("name", _) => hostlists.push(resolve_addresses(value, &overview.cluster).await),
             ("since_s", Ok(seconds)) => since_s = Some(seconds),
             ("until_s", Ok(seconds)) => until_s = seconds,
             _ => {
                 return Ok(error_response(
                     StatusCode::BAD_REQUEST,
-                    &"/report takes name=HOSTLIST, since_s=SECONDS and until_s=SECONDS",
+                    &"this route takes name=HOSTLIST, since_s=SECONDS and until_s=SECONDS",
                 ));
             }
         }
@@ -335,22 +365,14 @@ async fn report(
     if since_s <= until_s {
         return Ok(error_response(StatusCode::BAD_REQUEST, &"the period must begin before it ends"));
     }
-    // The instances come first, because each forgets a finished page once it is stored.
-    let unstored = unstored_pages(&overview).await;
-    let mut pages = match sources.gap_record.read_stored().await {
-        Ok(pages) => pages,
-        Err(error) => {
-            return Ok(error_response(
-                StatusCode::SERVICE_UNAVAILABLE,
-                &format!("cannot read the record of gaps: {error:#}"),
-            ));
-        }
-    };
-    pages.extend(unstored.flatten().chain(own));
-    let [from_ms, until_ms] = [since_s, until_s].map(|ago_s: u64| now_ms().saturating_sub(ago_s.saturating_mul(1_000)));
     let cluster = Arc::clone(&overview.cluster);
-    let summing = move |_: &mut RelationsCache| Completeness::of(&pages, &cluster, &hostlists, from_ms..until_ms);
-    json_or_error(&overview, sources.search(summing).await?, StatusCode::NOT_FOUND).await
+    match sources.reports.answer(&overview, [since_s, until_s], move |index| compute(index, &cluster, &hostlists)).await
+    {
+        Ok(answer) => json_or_error(&overview, answer, StatusCode::NOT_FOUND).await,
+        Err(error) => {
+            Ok(error_response(StatusCode::SERVICE_UNAVAILABLE, &format!("cannot read the record of gaps: {error:#}")))
+        }
+    }
 }
 
 impl Sources {

@@ -21,6 +21,7 @@ pub(super) async fn run(record: Arc<GapRecord>) {
     for minute in (0..MINUTES_PER_HOUR).cycle() {
         sleep(Duration::from_mins(1)).await;
         unsaved_minutes += 1;
+        record.forget_idle_pages();
         let (has_news, is_leader) = {
             let journal = record.journal();
             (journal.has_news(), journal.is_observing())

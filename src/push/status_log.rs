@@ -34,6 +34,7 @@ pub(super) async fn run(control_loop: ControlLoop, recorder: EventRecorder, reco
         let is_follower = overview.status.leader().is_some_and(|leader| leader.name != overview.me);
         let leads = !is_follower && overview.status.leader().is_some() && !overview.status.is_spare;
         let cluster = Arc::clone(&overview.cluster);
+        record.journal().set_drains(&overview.status.drained);
         let status = if is_follower { Ok(Arc::default()) } else { merged_status(overview, Freshness::Cached).await };
         let Ok(status) = status else { continue };
         for event in log.update(&status) {

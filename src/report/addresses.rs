@@ -1,9 +1,9 @@
 //! Adds the address to the report of a failed connection. The reasons omit it, so that thousands of daemons share one.
 
-use super::{ClusterEvent, Code};
+use super::{ClusterEvent, Code, LoggedEvent};
 use crate::config::model::{Cluster, Daemon, Endpoint};
 use crate::report::catalog::meaning::Detection;
-use crate::util::Name;
+use crate::util::{Name, NameSet};
 
 /// Returns a sentence with the address of an endpoint. It names the daemon if the report has several.
 pub(super) fn describe(daemon: &Daemon, endpoint: &Endpoint, is_example: bool) -> String {
@@ -35,5 +35,16 @@ impl ClusterEvent {
             self.advice = format!("{} {sentence}", self.advice);
         }
         self
+    }
+}
+
+impl LoggedEvent {
+    /// Replaces the example in the text by the address of a selected daemon, if the event is about several.
+    pub(crate) fn show_address_of(&mut self, selected: &NameSet, cluster: &Cluster) {
+        let sentence = |daemon: &Name| of_down(cluster, &self.code, daemon, true);
+        let Some(own) = self.daemons.intersection(selected).next().and_then(sentence) else { return };
+        if let Some(example) = self.daemons.iter().filter_map(sentence).find(|example| self.text.contains(example)) {
+            self.text = self.text.replacen(&example, &own, 1);
+        }
     }
 }

@@ -85,7 +85,7 @@ async fn from_etcd(maestro: &Finder, arguments: &ReportArguments) -> anyhow::Res
     let store = maestro.store()?;
     let prefix = cluster_name(&store, maestro.prefix.clone()).await?;
     let cluster = read_from_etcd(&store, &prefix).await?;
-    let pages = GapStore::Etcd(store, prefix).read().await?;
     let [from_ms, until_ms] = arguments.period().map(|ago| now_ms().saturating_sub(millis(ago)));
+    let pages = GapStore::Etcd(store, prefix).read(from_ms).await?;
     Ok(Completeness::of(&pages, &cluster, &arguments.hostlists, from_ms..until_ms)?)
 }

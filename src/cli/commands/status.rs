@@ -15,16 +15,14 @@ use crate::cli::output::errln;
 use crate::cli::selection::finder::{BadEtcdFile, Finder, Response};
 use crate::cli::selection::name_query::query_by_names;
 use crate::http::QueryError;
-use crate::report::catalog::daemons::ClockSkew;
-use crate::report::catalog::plugins::NoPlugins;
+use crate::report::LoggedEvent;
 use crate::report::status::daemon_detail::{about, condition_lines};
-use crate::report::status::nodes::findings_for;
+use crate::report::status::daemon_summary::{headline, verdict_for_daemons};
 use crate::report::status::text::{overview, wrap_below_first_line};
-use crate::report::status::{DaemonCondition, DaemonDetail, DaemonState, DataPath, Status, Verdict};
-use crate::report::{LoggedEvent, Severity};
+use crate::report::status::{DaemonDetail, DataPath, Status, Verdict};
+use crate::util::printable;
 use crate::util::printable::printable_lines;
-use crate::util::words::{format_elapsed, plural};
-use crate::util::{hostlist, printable};
+use crate::util::words::format_elapsed;
 
 /// The Nagios exit status UNKNOWN.
 pub(crate) const EXIT_UNKNOWN: u8 = 3;
@@ -186,105 +184,6 @@ async fn format_recent_events(maestro: &Finder, names: &[String], now_ms: u64) -
     if lines.is_empty() { lines } else { format!("\nRECENT EVENTS\n{lines}") }
 }
 
-/// Returns whether a daemon is drained, or has no critical condition and is collected at every level. A daemon that is
-/// down is critical for itself, even where it is only a warning for the cluster.
-pub(super) fn is_healthy(detail: &DaemonDetail, status: &Status) -> bool {
-    match &detail.state {
-        _ if detail.drained.is_some() => true,
-        DaemonState::Down { .. } => false,
-        _ if is_critical(detail) => false,
-        _ if detail.paths.is_empty() && is_unchecked(detail, status) => true,
-        state if detail.paths.is_empty() => *state == DaemonState::Up && status.aggregator(&detail.daemon).is_some(),
-        _ => detail.paths.iter().all(is_collected),
-    }
-}
-
-/// Returns whether a daemon is in a group that maestro does not manage, or its samples pass through one.
-fn is_unchecked(detail: &DaemonDetail, status: &Status) -> bool {
-    !detail.unmanaged_groups().is_empty() || status.unmanaged_notes().any(|note| note.names.contains(&detail.daemon))
-}
-
-fn is_critical(detail: &DaemonDetail) -> bool {
-    detail.conditions.iter().any(|condition| condition.severity == Severity::Critical)
-}
-
-fn is_collected(way: &DataPath) -> bool {
-    way.why.is_none() && (way.aggregator.is_some() || way.is_unmanaged) && way.on.iter().all(is_collected)
-}
-
-/// Returns the warnings that count towards the result.
-fn warnings(daemons: &[DaemonDetail]) -> impl Iterator<Item = &DaemonCondition> {
-    let conditions = daemons.iter().filter(|detail| detail.drained.is_none()).flat_map(|detail| &detail.conditions);
-    conditions.filter(|condition| condition.severity == Severity::Warning && condition.affects_result)
-}
-
-fn verdict_for_daemons(daemons: &[DaemonDetail], status: &Status) -> Verdict {
-    if !daemons.iter().all(|detail| is_healthy(detail, status)) {
-        Verdict::Critical
-    } else if warnings(daemons).next().is_some() {
-        Verdict::Warning
-    } else {
-        Verdict::Ok
-    }
-}
-
-/// Returns the first line of the output, with the verdict on all of these daemons.
-pub(super) fn headline(daemons: &[DaemonDetail], status: &Status) -> String {
-    let bad: Vec<&DaemonDetail> = daemons.iter().filter(|detail| !is_healthy(detail, status)).collect();
-    let is_down = |detail: &DaemonDetail| matches!(detail.state, DaemonState::Down { .. });
-    match bad.as_slice() {
-        [] => {}
-        [one] if is_down(one) => return format!("CRITICAL: {} is down", one.daemon),
-        [one]
-            if !findings_for(&one.daemon, status).is_empty()
-                || (is_critical(one) && one.paths.iter().all(is_collected)) =>
-        {
-            return format!("CRITICAL: not all metric sets of {} are collected and stored", one.daemon);
-        }
-        [one] => return format!("CRITICAL: {} is not collected", one.daemon),
-        _ => {
-            let names: Vec<&str> = bad.iter().map(|detail| detail.daemon.as_str()).collect();
-            let (count, all) = (bad.len(), daemons.len());
-            return format!("CRITICAL: {count} of {all} daemons are down or not collected: {}", hostlist::fold(&names));
-        }
-    }
-    if daemons.iter().all(|detail| detail.drained.is_some()) {
-        return match daemons {
-            [one] => format!("OK: {} is out of service", one.daemon),
-            _ => format!("OK: all {} daemons are out of service", daemons.len()),
-        };
-    }
-    let verdict = verdict_for_daemons(daemons, status);
-    let has_no_plugin =
-        |detail: &DaemonDetail| detail.conditions.iter().any(|condition| condition.code == NoPlugins::CODE);
-    let remark = if verdict == Verdict::Ok && daemons.iter().all(has_no_plugin) {
-        plural(daemons.len(), ", but has no plugin", ", but have no plugin")
-    } else if verdict == Verdict::Ok {
-        ""
-    } else if warnings(daemons).any(|warning| warning.code == ClockSkew::CODE) {
-        ", with a wrong clock"
-    } else {
-        ", with a warning"
-    };
-    let daemons: Vec<&DaemonDetail> = daemons.iter().filter(|detail| detail.drained.is_none()).collect();
-    if daemons.iter().any(|detail| is_unchecked(detail, status)) {
-        let names = hostlist::fold(daemons.iter().map(|detail| &detail.daemon));
-        return format!("{verdict}: the path of {names} has aggregators that maestro cannot check{remark}");
-    }
-    let are_up = daemons.iter().all(|detail| detail.state == DaemonState::Up);
-    let are_collected = daemons.iter().all(|detail| !detail.paths.is_empty());
-    let how = match (are_up, are_collected) {
-        (true, true) => "up and collected",
-        (true, false) => "up",
-        (false, true) => "collected",
-        (false, false) => "up or collected",
-    };
-    match daemons.as_slice() {
-        [one] => format!("{verdict}: {} is {how}{remark}", one.daemon),
-        _ => format!("{verdict}: all {} daemons are {how}{remark}", daemons.len()),
-    }
-}
-
 pub(super) fn format_daemon(detail: &DaemonDetail, status: &Status) -> String {
     let mut paths = Vec::new();
     for way in &detail.paths {
@@ -309,7 +208,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::report::status::UncollectedReason;
+    use crate::report::status::{DaemonState, UncollectedReason};
     use crate::util::Name;
 
     fn way(producer: &str, aggregator: &str, stores: &[&str], on: Vec<DataPath>) -> DataPath {
@@ -322,6 +221,7 @@ mod tests {
             aggregator: Some(aggregator.into()),
             why: None,
             is_unmanaged: false,
+            is_obstructed: false,
             stores,
             on,
             steps,

@@ -10,7 +10,7 @@ use super::pages::{get, read_all, response_revision};
 use super::session::Session;
 use super::writer::batches;
 use crate::config_store::StoreError;
-use crate::config_store::etcd_keys::{ClusterKeys, StateKey, StateKind};
+use crate::config_store::etcd_keys::{ClusterKeys, StateKey, StateKind, prefix_end};
 
 /// The changes to write: the new text of each key, or `None` to delete it.
 pub type StateChanges = BTreeMap<StateKey, Option<String>>;
@@ -69,6 +69,34 @@ impl StateStore {
             }
         }
         Ok(state)
+    }
+
+    /// Returns the number of entries of one [`StateKind`]. etcd answers that from its index.
+    pub(crate) async fn count(&mut self, kind: StateKind) -> Result<usize, StoreError> {
+        let options = GetOptions::new().with_prefix().with_count_only();
+        let counted = get(&self.session, self.keys.state_root(kind).as_bytes(), &options).await?;
+        Ok(counted.map_or(0, |counted| counted.count() as usize))
+    }
+
+    /// Reads the entries whose names are from `first` to `last`, or else to the end. Each has the revision of its last
+    /// change, and its text if that is wanted.
+    pub(crate) async fn read_range(
+        &mut self,
+        kind: StateKind,
+        (first, last): (&str, Option<&str>),
+        with_texts: bool,
+    ) -> Result<Vec<(String, i64, Option<String>)>, StoreError> {
+        let key = |name: &str| self.keys.state_etcd_key(&StateKey { kind, name: name.to_owned(), part: None });
+        let end = last.map_or_else(|| prefix_end(&self.keys.state_root(kind)), |last| key(last) + "\0");
+        let options = GetOptions::new().with_range(end);
+        let options = if with_texts { options } else { options.with_keys_only() };
+        let found = get(&self.session, key(first).as_bytes(), &options).await?;
+        let entries = found.into_iter().flat_map(|mut found| found.take_kvs()).filter_map(|entry| {
+            let (revision, (key, text)) = (entry.mod_revision(), entry.into_key_value());
+            let name = self.keys.parse_state_key(kind, &key)?.name;
+            Some((name, revision, with_texts.then(|| String::from_utf8_lossy_owned(text))))
+        });
+        Ok(entries.collect())
     }
 
     /// Deletes all entries of one [`StateKind`] but the last `count` in key order. Reads only the keys that it deletes.

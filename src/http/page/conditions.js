@@ -7,7 +7,7 @@ import { duration, figure, many, moment } from "./words.js";
 
 /** @typedef {{count: number, names: string}} Names */
 /** @typedef {{code: string, tone: string, what: string, names: Names}} Headline */
-/** @typedef {Headline & {key: string, doing: string, since_ms?: number | null, is_harmless?: boolean}} Condition */
+/** @typedef {Headline & {key: string, doing: string, aggregator?: string, since_ms?: number | null, is_harmless?: boolean}} Condition */
 
 /** A longer list of names is shortened to about this many characters. */
 const NAMES_WIDTH = 32;
@@ -80,7 +80,10 @@ function namesOf({ names, what }, affected) {
  */
 function drawCondition(item, condition, nowMs) {
   const { names, since_ms: sinceMs } = condition;
-  drawHeadline(item, condition, Boolean(condition.is_harmless));
+  // If an aggregator has the fault, `names` has the nodes that suffer from it.
+  const { aggregator, what } = condition;
+  const subject = aggregator && what.startsWith(`${aggregator} `) ? { count: 1, names: aggregator } : names;
+  drawHeadline(item, { ...condition, names: subject }, Boolean(condition.is_harmless));
   const age = part(item, ".age");
   say(age, sinceMs ? `for ${duration(nowMs - sinceMs)}` : "");
   age.title = sinceMs ? `Since ${moment(sinceMs, nowMs)}` : "";

@@ -14,11 +14,10 @@ const onlyWarnings = () => document.getElementById("only-warnings").checked;
 const showsAll = () => document.getElementById("all-events").checked;
 
 /** The lines below an event, as in `maestro_ctrl events`. */
-function effects({ is_warning, moves, uncollected, gap, is_loss_unknown }, now_ms) {
+function effects({ moves = [], uncollected, gap, is_loss_unknown }, now_ms) {
   const time = (ms) => moment(ms, now_ms, "medium");
-  const moved = is_warning && moves ? moves : [];
   return [
-    ...moved.map(({ from, to, producers }) => `${from} \u2192 ${to}: ${producers.names}`),
+    ...moves.map(({ from, to, producers }) => `${from} \u2192 ${to}: ${producers.names}`),
     uncollected && `not collected: ${uncollected.names}`,
     gap && `lost: ${is_loss_unknown ? "at least" : "about"} ${many(gap.samples, "sample")} from ${gap.samplers.names}, `
       + `between ${time(gap.from_ms)} and ${time(gap.until_ms)}`,

@@ -46,7 +46,9 @@ function drawGroup(box, group, status, found) {
     const missing = countOf(missed(group).filter(({ aggregator }) => aggregator === one.name));
     const words = status.words.aggregators[one.name];
     const load = told(carried(one));
-    drawAggregator(tile, one, missing, share(one) ? carried(one) / share(one) : 0, words, load);
+    const fault = status.assessment.matters.find(({ aggregator, lost }) => aggregator === one.name && lost !== undefined);
+    const trouble = missing ? `${many(missing, "producer")} not collected` : fault && "loses data";
+    drawAggregator(tile, one, trouble, share(one) ? carried(one) / share(one) : 0, words, load);
     part(tile, ".paused").hidden = !paused.has(one.name) && !paused.has("*");
     // One that is alone has all there is.
     part(tile, ".load").hidden = present < 2 || !all;
@@ -69,11 +71,9 @@ function describeContainer(aggregator, { schema, nodes, container, plugin, confi
 const amount = (number) => (number < 10 ? String(Math.round(number * 10) / 10) : figure(number));
 
 /** `words` say how the aggregator is, for its tooltip and for screen readers. */
-function drawAggregator(tile, one, missing, of_share, words, load) {
+function drawAggregator(tile, one, trouble, of_share, words, load) {
   const { tone, word } = one.drained ? drained(one.drained, one.state) : {
-    up: missing
-      ? { tone: "warning", word: `${many(missing, "producer")} not collected` }
-      : { tone: "well", word: load },
+    up: trouble ? { tone: "warning", word: trouble } : { tone: "well", word: load },
     down: { tone: "alarm", word: "down" },
     returning: { tone: "moving", word: "up again" },
     unknown: { tone: "unknown", word: "state unknown" },

@@ -1,13 +1,15 @@
 // Follows a running maestro: asks it for its status every few seconds, and shows what it says.
 
 import { drawConditions } from "./conditions.js";
-import { part, say, sign } from "./dom.js";
+import { part, say, sayWithCode, sign } from "./dom.js";
 import { drawEvents, eventsSince_s } from "./events.js";
 import { drawGrid, selectSquares } from "./grid.js";
 import { drawHierarchy } from "./hierarchy.js";
+import { expandHostlist } from "./hostlist.js";
 import { listed, question } from "./nodes.js";
 import { drawStories, onTheWay } from "./story.js";
-import { drawTable, resetTable } from "./table.js";
+import { drawTable, focusRow, resetTable } from "./table.js";
+import { startTimeline } from "./timeline.js";
 import { clock, spaced } from "./words.js";
 
 /** The status is requested this often, even while earlier requests are waiting. */
@@ -15,6 +17,8 @@ const PAUSE_MS = 3000;
 /** Older data is marked. maestro may be restarted without an alarm on the wall. */
 const OLD_MS = 9000;
 const AGE_CHECK_MS = 500;
+/** A search that takes longer says that it waits. */
+const SLOW_MS = 1000;
 
 /** The colours of the words with which `maestro_ctrl status` begins. */
 const TONES = { OK: "well", WARNING: "warning", CRITICAL: "alarm", UNKNOWN: "unknown" };
@@ -42,8 +46,10 @@ let failure = "";
 /** When the nodes and events on display were asked for, and when the request under way began, if there is one. */
 const details = { at: Date.now(), askedAt: 0 };
 
+const nothingAbout = (name) => ({ name, stories: [], daemons: { count: 0, names: "" }, nodes: [], trouble: "" });
+
 /** What is searched for, and what maestro has told of it. */
-let found = { name: "", stories: [], nodes: [], trouble: "" };
+let found = nothingAbout("");
 
 /** An answer of maestro that is an error, such as one about an unknown name. */
 class Refusal extends Error {}
@@ -68,6 +74,8 @@ async function refresh() {
       unknownAt = at;
       return drawUnknown(status);
     }
+    // The details get their time to follow a recovery.
+    if (!last || isOld(last.at)) details.at = Date.now();
     last = { status, at };
     drawStatus(status);
   } catch (error) {
@@ -99,7 +107,11 @@ function markOldData() {
     details.askedAt = 0;
     drawSilence();
   }
-  element("old-details").hidden = !last || !isOld(details.at) || document.body.classList.contains("old");
+  const isSilent = document.body.classList.contains("old");
+  element("old-details").hidden = !last || !(isSilent || isOld(details.at));
+  say(element("old-details"), isSilent && last
+    ? `maestro has not reported since ${clock(new Date(last.status.at_ms))}. Everything below is from then.`
+    : "The nodes and events below are old, because maestro is slow to list them.");
 }
 
 async function showEvents() {
@@ -127,7 +139,7 @@ function drawStatus(status) {
   drawSummary(words, assessment, `${cluster}, ${clock(new Date(at_ms))}`, at_ms);
   document.title += ` – ${cluster}`;
   drawFound(status);
-  say(element("maestros"), words.service.join("\n"));
+  sayWithCode(element("maestros"), words.service.join("\n"));
 }
 
 /** A spare that cannot reach the working instance knows nothing about the nodes. */
@@ -152,28 +164,46 @@ function drawFound(status) {
   const list = listed(found.name);
   drawStories(list ? { name: "" } : found);
   drawTable(list, found.nodes, found.trouble, status.at_ms);
-  selectSquares(found.stories.map(({ daemon }) => daemon));
+  selectSquares(expandHostlist(found.daemons.names));
   drawHierarchy(status, onTheWay(found.stories));
 }
 
 /** Asks for what is searched for. If maestro does not answer, the page keeps what it has. */
 async function find() {
   const name = searched();
-  const answer = { name, stories: [], nodes: [], trouble: "" };
+  const answer = nothingAbout(name);
+  const story = async (key) => Object.assign(answer, await ask(`story?summary=true&${key}=${encodeURIComponent(name)}`));
   try {
     if (listed(name)) answer.nodes = await ask(question(name));
-    else if (name) answer.stories = await ask(`story?name=${encodeURIComponent(name)}`);
+    else if (name) await story("name");
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
     answer.trouble = error.message;
-    answer.stories = await ask(`story?search=${encodeURIComponent(name)}`).catch(() => []);
+    await story("search").catch(() => {});
   }
   // Another name may have been entered meanwhile.
-  if (name !== searched()) return;
-  const isNew = name !== found.name;
+  if (name === searched()) show(answer);
+}
+
+function show(answer) {
+  const before = found.name;
   found = answer;
+  element("waiting").hidden = true;
   if (last) drawFound(last.status);
-  if (isNew) reveal();
+  if (found.name !== before && !(listed(found.name) && focusRow(before))) reveal();
+}
+
+/** Keeps the answer about one name from standing under the address of another. */
+function markSlowSearch() {
+  const name = searched();
+  element("waiting").hidden = true;
+  setTimeout(() => {
+    if (name !== searched() || name === found.name) return;
+    if (!name) return show(nothingAbout(""));
+    say(element("waiting"), `Waiting for maestro to answer about ${listed(name) ? "the nodes" : name}`);
+    element("waiting").hidden = false;
+    element("waiting").scrollIntoView({ block: "nearest" });
+  }, SLOW_MS);
 }
 
 /** What was found may be out of sight, and a screen reader is to read it. */
@@ -197,6 +227,11 @@ part(document, "form").addEventListener("submit", (event) => {
 });
 
 addEventListener("hashchange", showSearchedName);
+addEventListener("hashchange", markSlowSearch);
+addEventListener("keydown", ({ key, target }) => {
+  // In a field with a text, the key clears that.
+  if (key === "Escape" && searched() && !(target.type === "search" && target.value)) location.hash = "";
+});
 addEventListener("hashchange", onAction(() => find().then(showEvents)));
 element("only-warnings").addEventListener("change", onAction(showEvents));
 element("all-events").addEventListener("change", onAction(showEvents));
@@ -209,6 +244,7 @@ document.addEventListener("visibilitychange", () => {
 });
 
 showSearchedName();
+startTimeline(ask);
 refresh();
 setInterval(refresh, PAUSE_MS);
 setInterval(markOldData, AGE_CHECK_MS);

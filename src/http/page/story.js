@@ -3,7 +3,7 @@
 import { fill, make, part, say, sayWithCode } from "./dom.js";
 import { figure } from "./words.js";
 
-/** More daemons than this are for `maestro_ctrl status`. */
+/** maestro stops searching for a part of a name at this many daemons. */
 const MOST = 20;
 
 /** The ways of samples, each as a list of steps. */
@@ -17,22 +17,24 @@ export const onTheWay = (stories) =>
   new Set(stories.flatMap(({ daemon, ways }) => [daemon, ...routes(ways).flat().map((way) => way.aggregator)]));
 
 /** Shows the stories that maestro has told of a name; `trouble` says why it has told none. */
-export function drawStories({ name, stories, trouble }) {
+export function drawStories({ name, stories, daemons, headline, trouble }) {
   const section = document.getElementById("found");
   section.hidden = !name;
   if (!name) return;
-  sayWithCode(part(section, "h2"), title(name, stories, trouble));
-  fill(part(section, "ul"), stories.slice(0, MOST), ({ daemon }) => daemon, () => make("story"), (item, story) => {
+  sayWithCode(part(section, "h2"), title(name, stories, daemons.count, trouble));
+  say(part(section, ".summary"), daemons.count > 1 ? headline : "");
+  fill(part(section, "ul"), stories, ({ daemon }) => daemon, () => make("story"), (item, story) => {
     drawStory(item, story);
     // The title says it already.
     part(item, "h3").hidden = stories.length === 1 && !trouble;
   });
 }
 
-function title(name, stories, trouble) {
-  if (trouble) return stories.length ? `Closest matches (${trouble.trim()})` : trouble;
+function title(name, stories, count, trouble) {
+  const matches = count === MOST ? `The first ${MOST} matches` : "Closest matches";
+  if (trouble) return stories.length ? `${matches} (${trouble.trim()})` : trouble;
   if (!stories.length) return `No daemon, producer or host matches ${name}`;
-  if (stories.length > MOST) return `${name} (first ${MOST} of ${figure(stories.length)} daemons)`;
+  if (count > stories.length) return `${name} (${stories.length} of ${figure(count)} daemons, the worst first)`;
   return stories.length === 1 ? stories[0].about[0] : name;
 }
 
@@ -50,8 +52,8 @@ function drawStory(item, { daemon, state, about, ways }) {
 }
 
 /** The aggregator that a way leads to, and what is stored there. A daemon that is down is marked, not its collector. */
-function inSteps({ steps: [aggregator, ...stores], why, on }) {
+function inSteps({ steps: [aggregator, ...stores], why, on, is_obstructed }) {
   const isDown = on.some((next) => next.why?.is === "daemon_down");
-  const broken = isDown || (why && why.is !== "daemon_down");
+  const broken = isDown || is_obstructed || (why && why.is !== "daemon_down");
   return [{ text: aggregator, broken }, ...stores.map((text) => ({ text }))];
 }

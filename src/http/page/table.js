@@ -2,6 +2,7 @@
 
 import { fill, make, part, say } from "./dom.js";
 import { expandHostlist } from "./hostlist.js";
+import { chosen, linkWith } from "./link.js";
 import { detailsOf, stateOf } from "./nodes.js";
 import { duration, figure, many } from "./words.js";
 
@@ -63,13 +64,29 @@ export function drawTable(list, nodes, error, nowMs) {
   // `/nodes` has no filter for paused nodes.
   shown = { list, nodes: list === "?paused" ? nodes.filter((node) => node.paused) : nodes, error, nowMs };
   section.hidden = !list;
+  if (nameFilter.value.trim() !== chosen("filter")) nameFilter.value = chosen("filter");
   if (list) redraw();
 }
 
 /** Drops the filter by name, and returns to the first page. */
 export function resetTable() {
   nameFilter.value = "";
+  onFilter();
+}
+
+function onFilter() {
+  history.replaceState(null, "", linkWith({ filter: nameFilter.value.trim() }));
   showPage(0);
+}
+
+/**
+ * Gives the focus to the row of a node. Returns whether the table shows it.
+ * @param {string} name
+ */
+export function focusRow(name) {
+  const row = [...part(section, "tbody").children].find((row) => row.dataset.key === name);
+  if (row) part(row, "a").focus();
+  return Boolean(row);
 }
 
 function redraw() {
@@ -100,7 +117,8 @@ function describeRows(first, count, total) {
 }
 
 /**
- * Returns the nodes whose name or host contains the text, or is in it if the text is a hostlist.
+ * Returns the nodes whose name or host contains the text, or is in it if the text is a hostlist. An aggregator counts
+ * only by its whole name.
  * @param {ClusterNode[]} nodes
  * @param {string} text
  */
@@ -109,7 +127,8 @@ function matching(nodes, text) {
   const listed = new Set(expandHostlist(wanted));
   /** @param {string} name */
   const matches = (name) => name.includes(wanted) || listed.has(name);
-  return nodes.filter(({ name, host }) => matches(name.toLowerCase()) || matches(host.toLowerCase()));
+  return nodes.filter(({ name, host, aggregator }) =>
+    matches(name.toLowerCase()) || matches(host.toLowerCase()) || listed.has(aggregator?.toLowerCase() ?? ""));
 }
 
 /** @param {ClusterNode[]} nodes */
@@ -167,7 +186,7 @@ for (const header of section.querySelectorAll("th")) {
     showPage(0);
   });
 }
-nameFilter.addEventListener("input", () => showPage(0));
+nameFilter.addEventListener("input", onFilter);
 pageSelector.addEventListener("change", () => showPage(pageSelector.selectedIndex));
 part(section, ".previous").addEventListener("click", () => showPage(page - 1));
 part(section, ".next").addEventListener("click", () => showPage(page + 1));

@@ -344,7 +344,7 @@ conditions! {
         sets.critical(format!("{aggregator} has run out of memory for metric sets"))
             .advice(format!(
                 "{missing} of {} {} not being collected, from {samplers}. The ldmsd has {total_kb:.0} kB and needs \
-                 about {needed_kb:.0} kB. Restart it with {MORE_MEMORY}.",
+                 about {needed_kb:.0} kB. Restart {aggregator} with {MORE_MEMORY}.",
                 pluralize(*offered, "set"),
                 are(missing)
             ))

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::record::{Entry, HOUR_MS, LIST_SUFFIX, Pages, expired, lines_about, paginate};
+use super::record::{Entry, GapKind, HOUR_MS, LIST_SUFFIX, Pages, expired, lines_about, paginate};
 use crate::config::model::{Cluster, Relations};
-use crate::report::Lack;
-use crate::report::status::{Status, lacks};
+use crate::report::status::{Exempted, Status, lacks};
+use crate::report::{Extent, Lack};
 use crate::util::{Name, NameSet};
 
 /// A page is rewritten until it is finished, so a large one is finished before its hour ends.
@@ -46,7 +46,9 @@ pub struct Journal {
     observed: Option<Range<u64>>,
     look_ms: u64,
     /// The current gaps, each with its start.
-    open: BTreeMap<Name, (Lack, u64)>,
+    open: BTreeMap<Name, (GapKind, u64)>,
+    /// The reason and the start of each sampler's drain, now and at the previous look.
+    drains: [BTreeMap<Name, (String, u64)>; 2],
     listed: Option<NameSet>,
     has_news: bool,
 }
@@ -56,8 +58,29 @@ impl Journal {
         Journal { writer, ..Journal::default() }
     }
 
+    /// Takes in the drains of samplers, before each look and before the losses since the previous one.
+    pub fn set_drains(&mut self, drained: &[Exempted]) {
+        let each = drained.iter().flat_map(|Exempted { daemons, terms }| {
+            daemons.iter().map(|name| (name.clone(), (terms.reason.clone(), terms.since_ms.unwrap_or(0))))
+        });
+        self.drains.swap(0, 1);
+        self.drains[0] = each.collect();
+    }
+
+    /// Returns the reason and the start of the drain that was in force when a loss ended.
+    ///
+    /// A drain that ends with a restart is over when the loss of that restart is known, so the previous drains count too.
+    pub(super) fn drain_of_loss(&self, node: &Name) -> Option<&(String, u64)> {
+        self.drains.iter().find_map(|drains| drains.get(node))
+    }
+
     /// Takes in a look. A gap begins and ends midway between two looks.
-    pub fn look(&mut self, Look { at_ms, every_ms, samplers, mut lacks }: Look) {
+    pub fn look(&mut self, Look { at_ms, every_ms, samplers, lacks }: Look) {
+        let with_drain = |(node, lack): (Name, Lack)| {
+            let drain = self.drains[0].get(&node).filter(|_| lack.extent != Extent::Unknown);
+            (node, GapKind { lack, drain: drain.map(|(reason, _)| reason.clone()) })
+        };
+        let mut lacks: BTreeMap<Name, GapKind> = lacks.into_iter().map(with_drain).collect();
         let follows =
             |observed: &Range<u64>| (observed.end..=observed.end + MAX_LOOK_DISTANCES * every_ms).contains(&at_ms);
         if !self.observed.as_ref().is_some_and(follows) {
@@ -155,13 +178,13 @@ impl Journal {
     }
 }
 
-fn gap_lines(gaps: &BTreeMap<Name, (Lack, u64)>, until_ms: u64) -> Vec<String> {
+fn gap_lines(gaps: &BTreeMap<Name, (GapKind, u64)>, until_ms: u64) -> Vec<String> {
     let mut alike: BTreeMap<_, NameSet> = BTreeMap::new();
     for (node, gap) in gaps {
         alike.entry(gap).or_default().insert(node.clone());
     }
-    let lines = |((lack, from_ms), nodes): (&(Lack, u64), NameSet)| {
-        lines_about(&nodes, |nodes| Entry::Gap { from_ms: *from_ms, until_ms, lack: lack.clone(), nodes })
+    let lines = |((kind, from_ms), nodes): (&(GapKind, u64), NameSet)| {
+        lines_about(&nodes, |nodes| Entry::Gap { from_ms: *from_ms, until_ms, kind: kind.clone(), nodes })
     };
     alike.into_iter().flat_map(lines).collect()
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::journal::Journal;
-use super::record::{Entry, lines_about};
+use super::record::{Entry, GapKind, lines_about};
 use crate::config::model::{Cluster, Relations, Routes};
 use crate::report::ClusterEvent;
 use crate::report::catalog::daemons::{AggregatorDown, SamplerDown};
@@ -63,9 +63,22 @@ impl Journal {
     }
 
     fn add_gaps(&mut self, at_ms: u64, gaps: Gaps, code: &Code) {
+        let mut alike: BTreeMap<(u64, u64, GapKind), NameSet> = BTreeMap::new();
         for ((from_ms, until_ms, extent), nodes) in gaps {
-            let lack = Lack { extent, code: code.clone() };
-            self.add(at_ms, lines_about(&nodes, |nodes| Entry::Gap { from_ms, until_ms, lack: lack.clone(), nodes }));
+            for node in &nodes {
+                // A drain does not excuse what was lost before it began.
+                let (reason, since_ms) = self.drain_of_loss(node).cloned().unzip();
+                let drained_ms = since_ms.unwrap_or(until_ms).max(from_ms).min(until_ms);
+                let parts = [(from_ms, drained_ms, None), (drained_ms, until_ms, reason)];
+                for (from_ms, until_ms, drain) in parts.into_iter().filter(|(from_ms, until_ms, _)| from_ms < until_ms)
+                {
+                    let kind = GapKind { lack: Lack { extent, code: code.clone() }, drain };
+                    alike.entry((from_ms, until_ms, kind)).or_default().insert(node.clone());
+                }
+            }
+        }
+        for ((from_ms, until_ms, kind), nodes) in alike {
+            self.add(at_ms, lines_about(&nodes, |nodes| Entry::Gap { from_ms, until_ms, kind: kind.clone(), nodes }));
         }
     }
 }

@@ -12,7 +12,9 @@ use crate::report::Lack;
 use crate::util::{NameSet, hostlist};
 
 pub(super) const HOUR_MS: u64 = 3_600_000;
-const RETENTION_MS: u64 = 35 * 24 * HOUR_MS;
+const RETAINED_HOURS: usize = 35 * 24;
+/// A page has entries for an hour, and its last look may come a little later.
+const PAGE_SPAN_MS: u64 = HOUR_MS + HOUR_MS / 4;
 const MAX_TOTAL_BYTES: usize = 32 << 20;
 /// A page ends with the line that reaches this size. A value in etcd must stay below 1 MiB.
 const PAGE_BYTES: usize = 256 << 10;
@@ -20,7 +22,7 @@ const PAGE_BYTES: usize = 256 << 10;
 const NAMES_PER_LINE: usize = 2_000;
 pub(super) const LIST_SUFFIX: &str = "-nodes";
 
-/// The text of each page, by name.
+/// The text of each page, by name. A page that a report does not need may have an empty text.
 pub type Pages = BTreeMap<String, String>;
 
 /// Times are in milliseconds since the epoch, and `nodes` are hostlists.
@@ -33,13 +35,22 @@ pub enum Entry {
         from_ms: u64,
         until_ms: u64,
         #[serde(flatten)]
-        lack: Lack,
+        kind: GapKind,
         nodes: String,
     },
     /// The entries with the same time together name all samplers from then on.
     Listed { at_ms: u64, nodes: String },
     /// A loss has ended whose size is unknown.
     Uncounted { at_ms: u64 },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct GapKind {
+    #[serde(flatten)]
+    pub lack: Lack,
+    /// The reason of the nodes' drain, which may be empty; `None` if they were not drained.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drain: Option<String>,
 }
 
 impl Entry {
@@ -70,13 +81,42 @@ pub(super) fn entries(pages: &Pages) -> impl Iterator<Item = Entry> {
     pages.values().flat_map(|text| text.lines()).filter_map(|line| serde_json::from_str(line).ok())
 }
 
+fn start_ms(name: &str) -> u64 {
+    name.split('-').next().and_then(|time| time.parse().ok()).unwrap_or(0)
+}
+
+/// Returns whether a file is a page, and not one that another program or an interrupted save has left beside them.
+pub(crate) fn is_page(name: &str) -> bool {
+    start_ms(name) > 0
+}
+
+/// Returns the name before which no page sorts that begins at this time or later.
+pub(crate) fn first_name_at(at_ms: u64) -> String {
+    format!("{at_ms:013}")
+}
+
+/// Returns whether a report needs a page if its period begins at `from_ms`. It needs all later pages, because a loss is
+/// recorded when it has ended, and all lists, which know the nodes that have been removed.
+pub(crate) fn is_needed(name: &str, from_ms: u64) -> bool {
+    name.ends_with(LIST_SUFFIX) || start_ms(name).saturating_add(PAGE_SPAN_MS) >= from_ms
+}
+
+/// Returns when the record begins. The last list is older than that.
+pub(super) fn begin_ms(pages: &Pages) -> Option<u64> {
+    pages.keys().filter(|name| !name.ends_with(LIST_SUFFIX)).map(|name| start_ms(name)).min()
+}
+
 /// Returns the names of the pages that are too old, or exceed the limit of the size.
+///
+/// A page is old only if the record also has enough later hours. A clock that is far ahead therefore deletes no more
+/// than the hours that it adds.
 pub fn expired(pages: &Pages, now_ms: u64) -> Vec<String> {
-    let start_ms = |name: &str| name.split('-').next().and_then(|time| time.parse::<u64>().ok()).unwrap_or(0);
+    let hours = pages.keys().rev().map(|name| start_ms(name) / HOUR_MS).dedup().nth(RETAINED_HOURS);
+    let oldest_hour = hours.unwrap_or(0).min((now_ms / HOUR_MS).saturating_sub(RETAINED_HOURS as u64));
     let mut bytes = 0;
     let is_kept = |(name, text): &(&String, &String)| {
         bytes += text.len();
-        bytes <= MAX_TOTAL_BYTES && start_ms(name).saturating_add(HOUR_MS + RETENTION_MS) >= now_ms
+        bytes <= MAX_TOTAL_BYTES && start_ms(name) / HOUR_MS >= oldest_hour
     };
     let old: Vec<&String> = pages.iter().rev().skip_while(is_kept).map(|(name, _)| name).collect();
     let last_list_ms = old.iter().find(|name| name.ends_with(LIST_SUFFIX)).map(|name| start_ms(name));

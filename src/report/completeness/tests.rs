@@ -2,8 +2,9 @@ use std::ops::Range;
 
 use super::record::{HOUR_MS, expired};
 use super::*;
-use crate::config::model::{Cluster, Relations};
+use crate::config::model::{Cluster, Exemption, Relations};
 use crate::config::parse::parse_valid;
+use crate::report::status::Exempted;
 use crate::report::{ClusterEvent, Code, Extent, Gap, Lack, SamplerGap};
 use crate::simulation::testbed::golden;
 use crate::util::{Name, NameSet, hostlist};
@@ -107,7 +108,6 @@ fn overlapping_losses_count_once_and_the_nodes_own_cause_wins() {
     let pages = leader.pages().into_iter().chain(follower.pages()).collect();
     assert_eq!(seconds(&pages, "n1", 0..3_000), [1_895, 1_105, 0, 0]);
     assert_eq!(seconds(&pages, "n2", 0..3_000), [2_700, 0, 300, 0]);
-    golden::compare("ctrl/report.txt", &report(&pages, &[], 0..3_100).to_string());
 }
 
 #[test]
@@ -127,16 +127,20 @@ fn stored_pages_are_not_written_again_but_one_that_has_grown_is() {
 #[test]
 fn record_keeps_35_days_within_32_mib_and_the_last_list() {
     let (mut journal, mut stored) = (Journal::new(1), Pages::new());
-    for (day, listed) in [(0, "n[1-2]"), (1, "n[1-3]"), (2, "n[1-3]"), (36, "n[1-3]")] {
-        watch(&mut journal, day * DAY_S..day * DAY_S + 100, listed, &[]);
+    for hour in 0..37 * 24 {
+        watch(&mut journal, hour * 3_600..hour * 3_600 + 100, if hour == 0 { "n[1-2]" } else { "n[1-3]" }, &[]);
         stored.extend(journal.pages());
         journal.mark_stored(&stored);
     }
     for name in expired(&stored, ms(37 * DAY_S)) {
         stored.remove(&name);
     }
-    assert_eq!(stored.len(), 3);
-    assert_eq!(seconds(&stored, "n3", 0..37 * DAY_S)[0], 200);
+    assert_eq!(stored.len(), 35 * 24 + 2);
+    assert_eq!(seconds(&stored, "n3", 0..37 * DAY_S)[0], (35 * 24 + 1) * 100);
+    assert_eq!(expired(&stored, ms(400 * DAY_S)), [""; 0], "the clock is a year ahead");
+    watch(&mut journal, 400 * DAY_S..400 * DAY_S + 100, "n[1-3]", &[]);
+    stored.extend(journal.pages());
+    assert_eq!(expired(&stored, ms(400 * DAY_S)).len(), 1, "its first hour replaces the oldest");
 
     let large: Pages = (0..40).map(|hour| (format!("{:013}-1-1-0", ms(hour * 3_600)), "x".repeat(1 << 20))).collect();
     assert_eq!(
@@ -156,4 +160,105 @@ fn names_that_do_not_fold_fit_into_values_of_etcd() {
     journal.look(Look { at_ms: ms(90), ..look.clone() });
     assert!(journal.pages().values().all(|text| text.len() < 1 << 20));
     assert_eq!(seconds(&journal.pages(), look.samplers.last().unwrap(), 0..90), [0, 90, 0, 0]);
+}
+
+/// Three hours with a late start, an outage of `n[1-2]`, a restart, a drain, and a time without a leader.
+fn eventful_record() -> Pages {
+    let mut journal = Journal::new(1);
+    watch(&mut journal, 1_000..2_000, "n[1-4]", &[]);
+    watch(&mut journal, 2_010..2_020, "n[1-4]", &["n1"]);
+    watch(&mut journal, 2_030..4_000, "n[1-4]", &["n1", "n2"]);
+    watch(&mut journal, 4_010..4_100, "n[1-4]", &["n2"]);
+    watch(&mut journal, 4_110..5_000, "n[1-4]", &[]);
+    lose(&mut journal, "n3", 1, 2_000..2_300);
+    let terms = Exemption { reason: "DIMM".to_owned(), ..Exemption::default() };
+    journal.set_drains(&[Exempted { daemons: names("n[3-4]"), terms }]);
+    watch(&mut journal, 5_010..6_000, "n[1-4]", &["n4"]);
+    journal.set_drains(&[]);
+    lose(&mut journal, "n3", 2, 5_990..6_000);
+    journal.set_drains(&[]);
+    watch(&mut journal, 6_010..7_000, "n[1-4]", &[]);
+    watch(&mut journal, 7_600..10_800, "n[1-4]", &[]);
+    journal.pages()
+}
+
+#[test]
+fn incidents_have_their_period_nodes_and_cause_and_drains_stand_apart() {
+    let report = report(&eventful_record(), &[], 0..10_800);
+    let describe = |it: &Incident| {
+        let [from, until] = [it.from_ms, it.until_ms].map(|ms| (ms - START_MS) / 1_000);
+        format!("{:?} {from}-{until} {} {} {}", it.kind, it.nodes.folded(), it.node_ms / 1_000, it.reason)
+    };
+    assert_eq!(
+        Vec::from_iter(report.incidents.iter().map(describe)),
+        [
+            "NoData 2005-4105 n[1-2] 4080 ",
+            "Partial 2000-2300 n3 300 ",
+            "Drained 5005-6005 n4 1000 DIMM",
+            "Drained 5990-6000 n3 10 DIMM",
+            "NotObserved 7000-7600  2400 ",
+        ]
+    );
+    golden::compare("ctrl/report.txt", &report.to_string());
+}
+
+#[test]
+fn percentages_count_from_the_start_of_the_record_but_the_earlier_keys_do_not() {
+    let pages = eventful_record();
+    let whole = report(&pages, &["n4"], 0..10_800);
+    assert_eq!((whole.from_ms, whole.record_from_ms), (ms(0), Some(ms(1_000))));
+    assert_eq!(seconds(&pages, "n4", 0..10_800), [8_200, 1_000, 0, 1_600]);
+    let recorded =
+        Times { no_known_gap_ms: 8_200_000, drained_ms: 1_000_000, not_observed_ms: 600_000, ..Times::default() };
+    assert_eq!(whole.hostlists[0].recorded, Some(recorded));
+
+    let within = report(&pages, &["n4"], 7_200..8_000);
+    assert_eq!((within.record_from_ms, within.hostlists[0].recorded.unwrap().not_observed_ms), (None, 400_000));
+}
+
+#[test]
+fn bars_add_up_to_the_report_and_name_the_incidents_of_their_time() {
+    let index = Index::of(&eventful_record(), &cluster(), ms(7)..ms(10_800));
+    let (report, timeline) = (index.report(&cluster(), &[]).unwrap(), index.timeline(&cluster(), &[]).unwrap());
+    assert_eq!(timeline.rows.len(), 2);
+    for (row, drawn) in report.hostlists.iter().zip(&timeline.rows) {
+        let sum = |field: fn(&Times) -> u64| drawn.bars.iter().map(|bar| field(&bar.times)).sum();
+        let times = Times {
+            no_known_gap_ms: sum(|it| it.no_known_gap_ms),
+            no_data_ms: sum(|it| it.no_data_ms),
+            partial_ms: sum(|it| it.partial_ms),
+            drained_ms: sum(|it| it.drained_ms),
+            not_observed_ms: sum(|it| it.not_observed_ms),
+        };
+        assert_eq!(Some(times), row.recorded);
+    }
+    let kinds_at = |second: u64| {
+        let row = &timeline.rows[0];
+        let bar = row.bars.iter().find(|bar| (bar.from_ms..bar.until_ms).contains(&ms(second))).unwrap();
+        Vec::from_iter(bar.incidents.iter().map(|position| row.incidents[*position].kind))
+    };
+    assert_eq!(kinds_at(1_500), []);
+    assert_eq!(kinds_at(2_200), [IncidentKind::NoData, IncidentKind::Partial]);
+    assert_eq!(kinds_at(7_300), [IncidentKind::NotObserved]);
+}
+
+#[test]
+fn drain_excuses_only_the_part_of_a_loss_after_its_start() {
+    let mut journal = Journal::new(1);
+    watch(&mut journal, 0..1_000, "n[1-4]", &[]);
+    let terms = Exemption { since_ms: Some(ms(400)), ..Exemption::default() };
+    journal.set_drains(&[Exempted { daemons: names("n[1-3]"), terms }]);
+    for (node, loss, expected) in [("n1", 100..500, (300, 100)), ("n2", 450..500, (0, 50)), ("n3", 0..50, (50, 0))] {
+        lose(&mut journal, node, 2, loss);
+        let times = report(&journal.pages(), &[node], 0..1_000).hostlists[0].recorded.unwrap();
+        assert_eq!((times.no_data_ms / 1_000, times.drained_ms / 1_000), expected, "{node}");
+    }
+}
+
+#[test]
+fn drain_that_the_previous_release_has_recorded_stands_apart() {
+    let (from_ms, until_ms) = (ms(0), ms(100));
+    let gap = format!(r#""from_ms":{from_ms},"until_ms":{until_ms},"extent":"no_data","code":"SAMPLER_DRAINED""#);
+    let pages = Pages::from([(format!("{from_ms}-1-1-0"), format!(r#"{{"gap":{{{gap},"nodes":"n1"}}}}"#))]);
+    assert_eq!(report(&pages, &["n1"], 0..100).hostlists[0].recorded.unwrap().drained_ms, 100_000);
 }

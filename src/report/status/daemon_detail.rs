@@ -145,6 +145,9 @@ pub struct DataPath {
     /// Whether maestro manages no aggregator of the group, and so cannot check this hop.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_unmanaged: bool,
+    /// Whether a problem of the aggregator stops some of the daemon's data.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_obstructed: bool,
     pub stores: Vec<Name>,
     /// The paths from this aggregator to downstream aggregators.
     pub on: Vec<DataPath>,
@@ -299,6 +302,9 @@ impl DetailBuilder<'_> {
                 .filter(|policy| may_store(self.cluster, self.relations, policy, source))
                 .map(|policy| &policy.name);
             let stores: Vec<Name> = policies.filter(|policy| !is_refused(policy)).cloned().collect();
+            let is_obstacle =
+                |it: &&Condition| it.stops_data() && it.aggregator.is_some() && it.aggregator == aggregator;
+            let is_obstructed = findings.iter().any(is_obstacle);
             let mut path = DataPath {
                 producer,
                 group: group.clone(),
@@ -307,11 +313,12 @@ impl DetailBuilder<'_> {
                     .map(|missing| missing.why.clone())
                     .or_else(|| (group_status.is_none() && !is_unmanaged).then_some(UncollectedReason::NotPlanned)),
                 is_unmanaged,
+                is_obstructed,
                 stores,
                 on,
                 steps: Vec::new(),
             };
-            path.steps = steps(&path);
+            path.steps = steps(&path, missing.and_then(|missing| self.status.paused_failover(missing)));
             if let Some((stores, group)) = path.steps.get_mut(1).zip(group_status) {
                 stores.push_str(group.storage_caveat());
             }
@@ -414,13 +421,14 @@ pub(crate) fn condition_lines(detail: &DaemonDetail, status: &Status) -> Vec<Str
     others.map(|condition| condition.line(status.at_ms)).collect()
 }
 
-/// Describes the aggregator on a path and, as a second item, its storage policies if it has any.
-fn steps(path: &DataPath) -> Vec<String> {
+/// Describes the aggregator on a path and, as a second item, its storage policies if it has any. `cause` replaces
+/// the reason of the path.
+fn steps(path: &DataPath, cause: Option<String>) -> Vec<String> {
     if path.is_unmanaged {
         return vec![format!("{} (not managed)", path.group)];
     }
     let step = path.aggregator.as_ref().map_or_else(|| format!("no aggregator of {}", path.group), Name::to_string);
-    let problem = |why: &UncollectedReason| format!(" (not collected: {why})");
+    let problem = |why: &UncollectedReason| format!(" (not collected: {})", cause.unwrap_or_else(|| why.to_string()));
     let stores = (!path.stores.is_empty()).then(|| format!("stores {}", comma_separated(&path.stores)));
     std::iter::once(step + &path.why.as_ref().map_or_default(problem)).chain(stores).collect()
 }

@@ -4,11 +4,12 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Group, Samplers, Status, UncollectedReason};
+use super::{Aggregator, Group, Samplers, Status, Uncollected, UncollectedReason};
 use crate::config::model::{EVERY_DAEMON, Exemption};
 use crate::report::catalog::collection::CollectionObstacle;
 use crate::report::catalog::daemons::{ClusterPaused, DaemonPaused, SamplerDrained};
 use crate::report::{Condition, clock};
+use crate::util::words::are;
 use crate::util::{Name, NameSet, printable, serde_hostlist};
 
 /// Daemons that one command has drained or paused.
@@ -87,6 +88,18 @@ impl Status {
     /// Returns whether an operator has paused all daemons.
     pub(crate) fn is_paused(&self) -> bool {
         self.paused.iter().any(Exempted::is_cluster_wide)
+    }
+
+    /// Returns why producers have no aggregator, if theirs is down and a pause prevents the failover.
+    pub(super) fn paused_failover(&self, entry: &Uncollected) -> Option<String> {
+        if self.paused.is_empty() || entry.why != UncollectedReason::NotPlanned {
+            return None;
+        }
+        let group = self.groups.iter().find(|group| group.uncollected.iter().any(|own| std::ptr::eq(own, entry)))?;
+        let down: NameSet = group.aggregators.iter().filter(|it| it.is_down()).map(|it| it.name.clone()).collect();
+        let is_paused = |member: &Aggregator| member.is_down() || self.pause_of(&member.name).is_some();
+        (group.is_placed && !down.is_empty() && group.aggregators.iter().all(is_paused))
+            .then(|| format!("{} {} down, and failover is paused", down.excerpt(), are(down.len())))
     }
 
     /// Returns the drain of a sampler, if an operator has drained it.

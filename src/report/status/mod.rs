@@ -7,6 +7,7 @@ mod assessment;
 mod causes;
 mod conditions;
 pub(crate) mod daemon_detail;
+pub(crate) mod daemon_summary;
 pub(crate) mod exempted;
 mod group;
 mod hold;
@@ -47,6 +48,7 @@ pub use assessment::Assessment;
 pub use conditions::CodeSummary;
 pub(crate) use conditions::rejection;
 pub use daemon_detail::{DaemonCondition, DaemonDetail, DataPath, daemon_details};
+pub use daemon_summary::DaemonSummary;
 pub(crate) use nodes::NodeFilter;
 pub use nodes::{Node, NodeRun, alike, nodes};
 

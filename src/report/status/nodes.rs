@@ -232,7 +232,7 @@ pub fn nodes(
             host: daemon.host.clone(),
             why: match missing {
                 _ if is_down => String::new(),
-                Some(missing) => missing.why.to_string(),
+                Some(missing) => status.paused_failover(missing).unwrap_or_else(|| missing.why.to_string()),
                 None => losses.first().map_or_default(|condition| condition.what.clone()),
             },
             state,

@@ -61,6 +61,8 @@ async fn each_route_returns_the_documented_type() {
     }
     let ranges = server.get("/nodes?alike=true").await.body;
     types.check("array of Node range", &serde_json::from_str(&ranges).unwrap(), "/nodes?alike=true");
+    let summary = server.get("/story?name=node-1&summary=true").await.body;
+    types.check("Summary of stories", &serde_json::from_str(&summary).unwrap(), "/story?summary=true");
 }
 
 #[tokio::test]
@@ -78,7 +80,8 @@ async fn fresh_status_is_never_from_the_cache() {
 async fn each_parameter_has_the_documented_type() {
     let server = Server::start(false).await;
     for row in rows(PAGE, "Query parameters") {
-        let query = format!("{}?{}", row[0].trim_matches('`'), row[1].trim_matches('`'));
+        let required = if row[1] == "`summary`" { "name=node-1&" } else { "" };
+        let query = format!("{}?{required}{}", row[0].trim_matches('`'), row[1].trim_matches('`'));
         let cases: &[(&str, &str)] = match row[2].as_str() {
             "no value" => &[("", "200")],
             "boolean" => &[("=true", "200"), ("=7", "400")],

@@ -10,12 +10,12 @@ use maestro::dry_run::{self, AggregatorForecast, Collected, Forecast, Move, Stat
 use maestro::placement::{Candidate, PlacementInput, Reach, Tolerance, Unit, Weight};
 use maestro::report::StatusReason;
 use maestro::report::catalog::daemons::SamplerDown;
-use maestro::report::completeness::{Cause, WorstNode};
+use maestro::report::completeness::{Bar, Cause, Completeness, Incident, Timeline, TimelineRow, WorstNode};
 use maestro::report::status::{
     AgeBucket, Aggregator, Arrivals, Assessment, CodeSummary, Configuration, DaemonCondition, DaemonDetail,
-    DaemonState, DataPath, Down, Drained, Evidence, Exempted, Gaps, Group, Hold, Maestro, Newest, Node, NodeRun,
-    Refusal, Restarts, Rollout, RunningVersion, Samplers, Sick, Status, StatusText, Subscribed, SubscriptionKind,
-    Uncollected, UncollectedReason, VersionCaveat,
+    DaemonState, DaemonSummary, DataPath, Down, Drained, Evidence, Exempted, Gaps, Group, Hold, Maestro, Newest, Node,
+    NodeRun, Refusal, Restarts, Rollout, RunningVersion, Samplers, Sick, Status, StatusText, Subscribed,
+    SubscriptionKind, Uncollected, UncollectedReason, VersionCaveat,
 };
 use maestro::report::{Condition, DerivedContainer, Gap, LoggedEvent, MemoryUse, Moving, Severity};
 use maestro::util::NameSet;
@@ -265,6 +265,7 @@ fn node() -> Node {
 fn daemon_detail() -> DaemonDetail {
     let data_path = |on| DataPath {
         is_unmanaged: true,
+        is_obstructed: true,
         producer: "node-1".into(),
         group: "agg-[1-2]".into(),
         aggregator: Some("agg-1".into()),
@@ -383,6 +384,11 @@ pub(crate) fn all() -> Vec<(&'static str, Value)> {
         ("Event", json!(event())),
         ("Cause of gaps", json!(Cause::default())),
         ("Worst node", json!(WorstNode::default())),
+        ("Incident", json!(Incident { reason: text(), ..Incident::default() })),
+        ("Report", json!(Completeness { record_from_ms: Some(1), ..Completeness::default() })),
+        ("Timeline", json!(Timeline { record_from_ms: Some(1), ..Timeline::default() })),
+        ("Timeline row", json!(TimelineRow { bars: vec![Bar::default()], ..TimelineRow::default() })),
+        ("Summary of stories", json!(DaemonSummary { headline: text(), daemons: names(), worst: vec![] })),
         ("Placement", json!(placement_input())),
         ("Plan", json!(forecast())),
         ("array of Why", json!(causes)),

@@ -161,6 +161,8 @@ impl Browser {
         let (code, text) = match key {
             "Enter" => (13, "\r"),
             "Tab" => (9, ""),
+            "Escape" => (27, ""),
+            "ArrowRight" => (39, ""),
             _ => panic!("{key} is not known here"),
         };
         let pressed =

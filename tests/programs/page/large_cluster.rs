@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use maestro::http::Overview;
-use maestro::report::DerivedContainer;
+use maestro::report::catalog::metric_sets::SetMemoryFull;
 use maestro::report::status::{Uncollected, UncollectedReason};
+use maestro::report::{Condition, DerivedContainer, Severity};
 
 use super::browser::Browser;
 use super::cluster::{cluster, configuration, exempted, names, samplers_down};
@@ -193,4 +194,76 @@ async fn storing_group_shows_its_derived_containers() {
     let (mut port, _free, mut page) = open().await;
     let check = page.until("#levels .containers p", "top stores meminfo of sampler-[1-2] in container site-17a7c04");
     port.serve_while(|| overview_of(status.clone()), check).await;
+}
+
+#[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
+async fn search_for_a_rack_begins_with_its_summary_and_its_bad_nodes() {
+    with_large_cluster(async |page| {
+        page.value("location.hash = 'sampler-[1-64]'").await;
+        page.until("#found .summary", "CRITICAL: 4 of 64 daemons are down or not collected: sampler-[9-11],sampler-21")
+            .await;
+        let first = page.texts("#found .way li:first-child").await;
+        assert_eq!(
+            (&first[..4], first.len()),
+            (&["sampler-9", "sampler-10", "sampler-11", "sampler-21"].map(String::from)[..], 20)
+        );
+        assert_eq!(page.count(".squares .selected").await, 64);
+        page.value("location.hash = 'pler-1'").await;
+        page.until("#found h2", "The first 20 matches").await;
+    })
+    .await;
+}
+
+#[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
+async fn node_table_filters_by_aggregator_in_the_link_and_returns_the_focus_to_its_row() {
+    with_large_cluster(async |page| {
+        page.resize(320, 640).await;
+        open_table(page).await;
+        page.click("#nodes input").await;
+        page.type_text("agg-1", "Enter").await;
+        page.until("#nodes .total", "of 500 nodes").await;
+        assert_eq!(page.value("location.search").await, "?filter=agg-1");
+        assert_eq!(
+            page.value(
+                "(({ scrollWidth, clientWidth }) => scrollWidth <= clientWidth)(document.querySelector('.rows'))"
+            )
+            .await,
+            true
+        );
+
+        page.click("#nodes [href='#sampler-60']").await;
+        page.until("#found h2", "sampler-60").await;
+        page.value("history.back()").await;
+        page.until("#nodes a:focus", "sampler-60").await;
+        page.press("Escape").await;
+        page.until_visible("#name:focus").await;
+        assert_eq!(page.count("#nodes").await, 0);
+    })
+    .await;
+}
+
+#[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
+async fn aggregator_that_loses_the_data_of_a_node_is_marked_and_named_first() {
+    let mut status = cluster(8, 2);
+    status.findings = vec![Condition {
+        code: SetMemoryFull::CODE,
+        severity: Severity::Critical,
+        what: "top has run out of memory for metric sets".to_owned(),
+        names: names("sampler", 3..=3),
+        aggregator: Some("top".into()),
+        lost: Some(1),
+        ..Condition::default()
+    }];
+    let configuration = Arc::new(configuration(8, 2));
+    let (mut port, _free, mut page) = open().await;
+    let checks = async {
+        page.until("#levels [data-key=top][data-tone=warning]", "loses data").await;
+        assert_eq!(page.text("#matters [data-code=SET_MEMORY_FULL] .names").await, "top");
+        page.value("location.hash = 'sampler-3'").await;
+        page.until("#found .way .broken", "top").await;
+    };
+    port.serve_while(|| Overview { cluster: Arc::clone(&configuration), ..overview_of(status.clone()) }, checks).await;
 }

@@ -6,6 +6,7 @@ mod large_cluster;
 mod running;
 mod same_story;
 mod stalls;
+mod timeline;
 
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 
 use super::WALL;
 use super::browser::Browser;
-use crate::site::Site;
+use crate::site::{Site, WITH_ETCD};
 
 #[tokio::test]
 #[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
@@ -40,6 +40,8 @@ async fn cards_and_events_have_the_details_of_the_command_line() {
     page.until("#matters [data-code=SAMPLER_DOWN]", "The address of sampler-3 is").await;
     page.until("#found .about", "The address is").await;
     assert!(page.text("#found .about").await.contains(".4:"), "the node has its own address");
+    page.until("#events", "SAMPLER_DOWN").await;
+    assert!(!page.text("#events").await.contains("address of sampler-3"));
     assert_eq!(page.value("document.activeElement.id").await, "found-title");
     assert_eq!(page.value("scrollY > 0").await, true);
 
@@ -64,4 +66,32 @@ async fn cards_and_events_have_the_details_of_the_command_line() {
     ctrl(&["undrain", "agg-3"]);
     page.click("#all-events").await;
     page.until_visible("#events tbody tr:nth-child(13)").await;
+}
+
+#[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
+async fn page_of_a_spare_shows_the_status_and_the_timeline_of_the_working_instance() {
+    let site = Site::start().await;
+    let _etcd = site.start_etcd().await;
+    site.load();
+    let mut working = site.maestro(&WITH_ETCD);
+    working.until_healthy().await;
+    let spare = site.maestro(&WITH_ETCD);
+    spare.until_waiting().await;
+    site.sim_command("kill", &["sampler-3"]);
+    let mut page = Browser::open(&format!("http://{}/?period=hour", spare.address), WALL.0, WALL.1).await;
+    page.until("#matters [data-code=SAMPLER_DOWN]", "sampler-3").await;
+    page.until("#timeline .largest", "No data: sampler down sampler-3").await;
+}
+
+#[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
+async fn node_behind_a_dead_aggregator_says_that_failover_is_paused() {
+    let (site, mut maestro) = Site::with_maestro().await;
+    site.ctrl_ok(&format!("pause --address {}", maestro.address));
+    maestro.until("all are paused", |status| !status.paused.is_empty()).await;
+    site.sim_command("kill", &["agg-2"]);
+    let mut page = Browser::open(&format!("http://{}/#sampler-5", maestro.address), WALL.0, WALL.1).await;
+    page.until("#found .way .broken", "agg-2 is down, and failover is paused").await;
+    page.until("#matters [data-code=AGGREGATOR_DOWN]", "cannot fail over. Check the host and restart").await;
 }

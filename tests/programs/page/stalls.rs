@@ -24,6 +24,13 @@ async fn old_data_is_marked_within_10_s_and_replaced_within_5_s() {
     sleep_until(stopped + Duration::from_secs(22)).await;
     assert!(page.text("#matters").await.contains("AGGREGATOR_DOWN"), "the last conditions stay");
     assert!(page.text("#found h2").await.contains("sampler-1 on"));
+    page.resize(390, 500).await;
+    page.value("location.hash = 'sampler-2'").await;
+    page.until("#waiting", "sampler-2").await;
+    assert_eq!(page.count("#found").await, 0);
+    let is_in_view = "(({ top, height }) => height > 0 && top >= 0 && top < innerHeight) \
+                      (document.getElementById('old-details').getBoundingClientRect())";
+    assert_eq!(page.value(is_in_view).await, true);
 
     maestro.process.signal("CONT");
     sleep_until(Instant::now() + Duration::from_secs(5)).await;

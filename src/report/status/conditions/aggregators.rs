@@ -217,6 +217,9 @@ fn failover_state(group: &Group, members: &Members<'_>, status: &Status) -> Fail
         }
         let is_available = |one: &Aggregator| status.readiness(group, one).is_available();
         let is_stranded = group.count_uncollected(|entry| entry.why == UncollectedReason::NotPlanned) > 0;
+        if is_stranded && status.is_paused() {
+            return Failover::Paused;
+        }
         let is_rest_paused = is_stranded && !group.aggregators.iter().any(is_available);
         return if is_rest_paused { Failover::RestPaused } else { Failover::Withheld };
     }

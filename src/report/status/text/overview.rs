@@ -192,7 +192,8 @@ pub(crate) fn service(status: &Status) -> Vec<String> {
             (samples, _) => format!("at least {}", pluralize(samples, "sample")),
         };
         lines.push(format!(
-            "lost in the last 24 h: {samples} in {} (latest {} ago). For details, run `maestro_ctrl events --since 1day`.",
+            "lost in the last 24 h: {samples} in {} (latest {} ago). That omits samplers that were down, and \
+             problems that have not ended. For all gaps, run `maestro_ctrl report --since 1day`.",
             pluralize(gaps.incidents, "incident"),
             format_elapsed(status.at_ms.saturating_sub(gaps.last_ms))
         ));
