@@ -3,7 +3,7 @@
 import { fill, make, part, say, sayWithCode } from "./dom.js";
 import { drawIncidents } from "./incidents.js";
 import { chosen, linkWith } from "./link.js";
-import { many, moment } from "./words.js";
+import { inUtc, many, moment } from "./words.js";
 
 /** @typedef {import("./incidents.js").Incident} Incident */
 /** @typedef {{from_ms: number, until_ms: number, times: Record<string, number>, incidents: number[]}} Bar */
@@ -134,7 +134,7 @@ function drawAxis({ from_ms, until_ms }) {
   const times = Array.from({ length: ticks }, (_, tick) => (Math.ceil(from_ms / stepMs) + tick) * stepMs);
   part(section, ".axis").replaceChildren(...times.filter((ms) => ms < until_ms).map((ms) => {
     const label = document.createElement("span");
-    label.textContent = new Date(ms).toLocaleString("en-GB", { ...format, timeZone: "UTC" });
+    label.textContent = inUtc(ms, format);
     const share = (ms - from_ms) / (until_ms - from_ms);
     label.style.left = `${100 * share}%`;
     // There is no room for its text.

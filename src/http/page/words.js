@@ -21,9 +21,19 @@ export function duration(ms) {
   return `${Math.floor(h / 24)}\u00a0days`;
 }
 
+/** Creating a formatter takes far longer than using it, and a timeline has thousands of times. */
+const formatters = new Map();
+
+/** Formats a date or a number of milliseconds in UTC, with the options of `Intl.DateTimeFormat`. */
+export function inUtc(at, format) {
+  const key = JSON.stringify(format);
+  if (!formatters.has(key)) formatters.set(key, new Intl.DateTimeFormat("en-GB", { ...format, timeZone: "UTC" }));
+  return formatters.get(key).format(at);
+}
+
 /** The time of day in UTC, as in the texts of maestro: `07:44:01 UTC`. */
 export function clock(at, format = { timeStyle: "medium" }) {
-  return `${at.toLocaleTimeString("en-GB", { ...format, timeZone: "UTC" })}\u00a0UTC`;
+  return `${inUtc(at, format)}\u00a0UTC`;
 }
 
 /** The time of day, with the date unless it is the day of `now_ms`. */
@@ -31,5 +41,5 @@ export function moment(ms, now_ms, timeStyle = "short") {
   const [at, now] = [new Date(ms), new Date(now_ms)];
   const time = clock(at, { timeStyle });
   if (at.toISOString().slice(0, 10) === now.toISOString().slice(0, 10)) return time;
-  return `${at.toLocaleDateString("en-GB", { day: "numeric", month: "short", timeZone: "UTC" }).replace(" ", "\u00a0")} ${time}`;
+  return `${inUtc(at, { day: "numeric", month: "short" }).replace(" ", "\u00a0")} ${time}`;
 }
