@@ -15,7 +15,7 @@ use crate::util::{Name, NameSet, serde_hostlist};
 const MIN_TOLERANCE_MS: u64 = 60_000;
 /// The start of a long incident may be spread over its duration divided by this.
 const START_DIVISOR: u64 = 20;
-/// The same for its end. Nodes return more slowly than they fail.
+/// The end may be spread over the duration divided by this. Nodes return more slowly than they fail.
 const END_DIVISOR: u64 = 4;
 /// How many incidents of each kind a report lists.
 const MAX_LISTED: usize = 10;

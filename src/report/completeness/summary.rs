@@ -47,7 +47,7 @@ pub struct Row {
     pub no_data_ms: u64,
     pub partial_ms: u64,
     pub not_observed_ms: u64,
-    /// The same without the time before the record, and with drains apart. `None` from release 0.11.0.
+    /// The times since the record began, with the drained time apart. Release 0.11.0 does not send them.
     #[serde(default)]
     pub recorded: Option<Times>,
 }

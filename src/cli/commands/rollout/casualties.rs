@@ -10,7 +10,7 @@ use crate::util::{Name, NameSet};
 
 /// Among thousands of nodes, some reboot at any time. A change may lose one in this many.
 const TOLERATED_ONE_IN: usize = 10;
-/// The same if the load has changed nothing. A rack that goes down is then no fault of the file.
+/// A load that changes nothing may lose one daemon in this many. A rack that goes down is no fault of the file.
 const TOLERATED_WITHOUT_CHANGE: usize = 2;
 /// One earlier restart says nothing about a daemon: it may have been upgraded, or have booted.
 const RESTARTS_OF_UNSTABLE: u32 = 2;
@@ -34,7 +34,7 @@ pub(super) struct Casualties {
     restarted: NameSet,
     /// Since when too many daemons have exited, in milliseconds since the epoch.
     exited_since_ms: Option<u64>,
-    /// The same for daemons that are down for any reason.
+    /// Since when too many daemons have been down for any reason, in milliseconds since the epoch.
     down_since_ms: Option<u64>,
 }
 

@@ -35,7 +35,7 @@ impl Failure {
     }
 }
 
-/// What a wait has held against a configuration.
+/// The faults for which a wait has failed a configuration.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Blame {

@@ -1,7 +1,8 @@
 //! Judges a loaded configuration by comparing each status with the one from before the load.
 //!
-//! It succeeds once the daemons have it, the minimum watch has passed, and each watched daemon has been seen to work
-//! since then. It fails if a new problem lasts, or too many daemons do not survive. The clock is that of the statuses.
+//! The wait succeeds once the daemons have the configuration, the minimum watch has passed, and each watched daemon has
+//! been seen to work since then. It fails if a new problem lasts, or too many daemons do not survive. The statuses supply
+//! the time.
 
 use std::time::Duration;
 
@@ -40,7 +41,7 @@ pub struct Judge<'a> {
     cluster: &'a Cluster,
     /// The etcd revision at which `cluster` was stored.
     revision: i64,
-    /// What is excused.
+    /// The problems from before the load, which do not count against it.
     before: Snapshot,
     concern: Concern,
     casualties: Casualties,

@@ -16,7 +16,7 @@ pub struct Verdicts {
     failed: Option<(String, u32, Blame)>,
 }
 
-/// What earlier waits have found.
+/// The results of earlier waits.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Precedent<'a> {
     pub(super) has_passed: bool,

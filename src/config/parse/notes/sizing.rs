@@ -9,7 +9,7 @@ use crate::config::yaml::places::ClusterPart;
 use crate::util::words::pluralize;
 use crate::util::{Name, WallTime};
 
-/// What one aggregator may fetch with the default gap between levels.
+/// The metric sets per second that one aggregator may fetch with the default gap between levels.
 const SETS_PER_SECOND: f64 = 2_500.0;
 /// The default gap, as a share of the interval.
 const DEFAULT_GAP: f64 = 0.1;
