@@ -32,6 +32,8 @@ pub struct IndexedCluster {
     shared_hosts: OnceLock<Arc<BTreeSet<String>>>,
     /// Derived on first use, like `groups`.
     has_unmanaged_sources: OnceLock<bool>,
+    /// The groups in which a producer is split into shares. Derived on first use, like `groups`.
+    with_shares: OnceLock<BTreeSet<Name>>,
     /// The result of [`IndexedCluster::updater_intervals`] for each group. Derived on first use, like `groups`.
     updater_intervals: OnceLock<BTreeMap<Name, BTreeSet<Option<Duration>>>>,
     /// Derived on first use, like `groups`.
@@ -76,6 +78,7 @@ impl IndexedCluster {
             groups,
             shared_hosts: OnceLock::new(),
             has_unmanaged_sources: OnceLock::new(),
+            with_shares: OnceLock::new(),
             updater_intervals: OnceLock::new(),
             fastest_plugins: OnceLock::new(),
             aggregators_below,
@@ -92,6 +95,13 @@ impl IndexedCluster {
         };
         let of_all = || self.cluster.groups.iter().map(|(name, group)| (name.clone(), of_group(group))).collect();
         self.updater_intervals.get_or_init(of_all).get(group).into_iter().flatten().copied()
+    }
+
+    /// Returns whether a producer of a group is split into shares.
+    pub(crate) fn has_shares(&self, group: &Name) -> bool {
+        let has_any = |group: &AggregatorGroup| group.producers.values().any(|producer| producer.share.is_some());
+        let split = self.cluster.groups.iter().filter(|(_, group)| has_any(group));
+        self.with_shares.get_or_init(|| split.map(|(name, _)| name.clone()).collect()).contains(group)
     }
 
     pub(crate) fn fastest_plugins(&self) -> FastestPlugins {

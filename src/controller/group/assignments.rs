@@ -82,7 +82,7 @@ fn common_assignments(state: &GroupState, advertised: Arc<BTreeSet<Name>>, conte
 
 /// Returns whether the updaters of a group list their producers by name, because it has standbys or shares.
 pub(super) fn always_names_producers(context: PlanContext<'_>) -> bool {
-    standbys::are_enabled(context) || context.group.producers.values().any(|producer| producer.share.is_some())
+    standbys::are_enabled(context) || context.site.has_shares(context.name)
 }
 
 /// Starts each producer on its owner, unless it has to wait.
