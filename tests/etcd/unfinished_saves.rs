@@ -146,6 +146,20 @@ async fn save_survives_the_loss_of_the_leader() {
     assert!(*load(&store, "orion").await.tree == new);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn save_keeps_its_lock_while_it_computes_for_longer_than_the_lease() {
+    let etcd = Etcd::start().await;
+    let store = store_of(&etcd);
+    let mut is_first = true;
+    let compute = |_| {
+        if std::mem::take(&mut is_first) {
+            std::thread::sleep(Duration::from_secs(12));
+        }
+    };
+    store.save("orion", &samplers("node-2"), compute).await.unwrap();
+    assert_eq!(*load(&store, "orion").await.tree, samplers("node-2"));
+}
+
 #[tokio::test]
 async fn save_that_loses_its_lock_stops() {
     let etcd = Etcd::start().await;

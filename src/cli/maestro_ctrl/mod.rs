@@ -76,7 +76,9 @@ fn fail(error: &anyhow::Error) -> ExitCode {
 }
 
 fn block_on<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
+    // While a command computes on this thread, the worker serves the connections to etcd and renews the save lock.
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(1)
         .enable_all()
         .build()
         .context("cannot start the asynchronous runtime")?;

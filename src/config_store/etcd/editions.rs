@@ -161,7 +161,7 @@ fn yaml_part_key(keys: &ClusterKeys, edition: u32, part: usize) -> String {
 /// If another program saved the previous configuration, that configuration also becomes an edition, with a YAML file
 /// generated from its keys.
 pub(super) async fn prepare(
-    writer: &mut Writer<'_>,
+    writer: &Writer<'_>,
     draft: &EditionDraft<'_>,
     before: Option<Cluster>,
     change: &Difference<'_>,
@@ -184,7 +184,7 @@ pub(super) async fn prepare(
         created.push((Edition { yaml_bytes: yaml.len(), ..foreign }, yaml));
     }
     let number = created.first().map_or(next_number(&earlier), |(foreign, _)| foreign.number + 1);
-    let summary = summary_of(writer, draft, before).await?;
+    let summary = summary_of(draft, before).await;
     created.push((Edition { number, ..edition_from_draft(draft, summary, change) }, draft.yaml.to_owned()));
     write_yaml(writer, &created).await?;
 
@@ -199,7 +199,7 @@ pub(super) async fn prepare(
 }
 
 /// Writes the YAML files of new editions (saved configuration versions), which must be sorted oldest first.
-async fn write_yaml(writer: &mut Writer<'_>, editions: &[(Edition, String)]) -> Result<(), StoreError> {
+async fn write_yaml(writer: &Writer<'_>, editions: &[(Edition, String)]) -> Result<(), StoreError> {
     let keys = writer.keys;
     if let Some((first, _)) = editions.first() {
         // An unfinished save may have left parts of its YAML file in etcd.
@@ -217,20 +217,12 @@ async fn write_yaml(writer: &mut Writer<'_>, editions: &[(Edition, String)]) -> 
     Ok(())
 }
 
-/// Describes the change that a load makes. For a large cluster on a busy host, that can outlast the lease of the lock,
-/// which is therefore renewed meanwhile.
-async fn summary_of(
-    writer: &Writer<'_>,
-    draft: &EditionDraft<'_>,
-    before: Option<Cluster>,
-) -> Result<String, StoreError> {
-    let Some(before) = before else { return Ok("replaced an unreadable configuration".to_owned()) };
+/// Describes the change that a load makes. That can take seconds, in which a signal must still end the load.
+async fn summary_of(draft: &EditionDraft<'_>, before: Option<Cluster>) -> String {
+    let Some(before) = before else { return "replaced an unreadable configuration".to_owned() };
     let (after, EditionDraft { is_maestro_running, summarize, .. }) = (draft.cluster.clone(), draft.clone());
-    tokio::select! {
-        error = writer.lock.keep_alive(writer.session) => Err(error),
-        // A panic ends the process.
-        summary = spawn_blocking(move || summarize(before, after, is_maestro_running)) => Ok(summary.unwrap_or_default()),
-    }
+    // A panic ends the process.
+    spawn_blocking(move || summarize(before, after, is_maestro_running)).await.unwrap_or_default()
 }
 
 /// Builds the [`Edition`] that a load creates, without its number.

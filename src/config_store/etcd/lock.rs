@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use etcd_client::{Client, Compare, CompareOp, PutOptions, Txn, TxnOp};
-use tokio::time::{Instant, interval_at, sleep, timeout};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
 
 use super::holder::Holder;
 use super::pages::entries_by_operation;
@@ -47,9 +48,9 @@ pub enum Progress {
 /// The exclusive lock on a cluster's configuration. It is bound to a lease, so it expires soon after the program dies.
 pub(super) struct SaveLock {
     key: String,
-    prefix: String,
     lease: i64,
-    renewed_at: Instant,
+    /// Renews the lease until the lock is dropped. On a runtime with a worker thread, no computation delays that.
+    renewal: JoinSet<()>,
 }
 
 impl SaveLock {
@@ -66,10 +67,13 @@ impl SaveLock {
         let deadline = Instant::now() + ACQUIRE_TIMEOUT;
         let lease =
             session.call(|mut client: Client| async move { client.lease_grant(LEASE_SECONDS, None).await }).await?.id();
-        let mut lock = SaveLock { key: keys.save_lock_key(), prefix: keys.prefix(), lease, renewed_at: Instant::now() };
+        let mut lock = SaveLock { key: keys.save_lock_key(), lease, renewal: JoinSet::new() };
         loop {
             match lock.try_acquire(session).await {
-                Ok(None) => return Ok(lock),
+                Ok(None) => {
+                    lock.renewal.spawn(keep_alive(session.clone(), lease));
+                    return Ok(lock);
+                }
                 Ok(Some(owner)) if Instant::now() < deadline => {
                     on_progress(Progress::Waiting { owner });
                     sleep(POLL_INTERVAL).await;
@@ -80,7 +84,9 @@ impl SaveLock {
                     return Err(StoreError::AnotherSave { prefix: keys.prefix(), owner });
                 }
             }
-            lock.renew_if_due(session).await?;
+            if !session.call(|client: Client| renew(client, lease)).await? {
+                return Err(StoreError::LockLost { prefix: keys.prefix() });
+            }
         }
     }
 
@@ -112,36 +118,6 @@ impl SaveLock {
         Compare::lease(&*self.key, CompareOp::Equal, self.lease)
     }
 
-    /// Renews the lease if the renewal is due.
-    ///
-    /// # Errors
-    ///
-    /// [`StoreError::LockLost`] if the lease has expired.
-    pub(super) async fn renew_if_due(&mut self, session: &Session) -> Result<(), StoreError> {
-        if self.renewed_at.elapsed() < RENEWAL_INTERVAL {
-            return Ok(());
-        }
-        self.renew(session).await?;
-        self.renewed_at = Instant::now();
-        Ok(())
-    }
-
-    /// Renews the lease periodically, until that fails.
-    pub(super) async fn keep_alive(&self, session: &Session) -> StoreError {
-        let mut renewals = interval_at(self.renewed_at + RENEWAL_INTERVAL, RENEWAL_INTERVAL);
-        loop {
-            renewals.tick().await;
-            if let Err(error) = self.renew(session).await {
-                return error;
-            }
-        }
-    }
-
-    async fn renew(&self, session: &Session) -> Result<(), StoreError> {
-        let exists = session.call(|client: Client| renew(client, self.lease)).await?;
-        if exists { Ok(()) } else { Err(StoreError::LockLost { prefix: self.prefix.clone() }) }
-    }
-
     /// Releases the lock. If that fails, the lock expires with its lease.
     pub(super) async fn release(self, session: &Session) {
         let lease = self.lease;
@@ -155,6 +131,16 @@ impl SaveLock {
                 key = self.key,
                 "etcd is not responding, so the save lock will be released when it expires"
             ),
+        }
+    }
+}
+
+/// Renews a lease for as long as it exists. Errors need no report, because each write checks that the lock is held.
+async fn keep_alive(session: Session, lease: i64) {
+    loop {
+        sleep(RENEWAL_INTERVAL).await;
+        if let Ok(false) = session.call(|client: Client| renew(client, lease)).await {
+            return;
         }
     }
 }

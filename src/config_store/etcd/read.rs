@@ -5,7 +5,6 @@ use std::sync::Arc;
 use etcd_client::{Client, GetOptions, KeyValue};
 
 use super::EtcdStore;
-use super::lock::SaveLock;
 use super::pages::{MAX_ATTEMPTS, Page, Pages, get, response_revision};
 use super::session::Session;
 use crate::config_store::etcd_keys::{ClusterKeys, first_segment, prefix_end};
@@ -17,11 +16,11 @@ pub(super) async fn load(session: &Session, keys: &ClusterKeys) -> Result<Option
             let is_empty = count_keys(session, keys, 0).await? == Some(0);
             return if is_empty { Ok(None) } else { Err(half_saved(keys)) };
         };
-        if let Some(contents) = read_at(session, keys, revision, None, |_| {}).await? {
+        if let Some(contents) = read_at(session, keys, revision, |_| {}).await? {
             return Ok(Some(Snapshot { tree: Arc::new(contents.tree), revision }));
         }
         // etcd has compacted that revision, but the current contents may still be the same.
-        let contents = read_current(session, keys, None, |_| {}).await?;
+        let contents = read_current(session, keys, |_| {}).await?;
         let Some(revision) = contents.last_updated else { continue };
         return if contents.is_unmodified() {
             Ok(Some(Snapshot { tree: Arc::new(contents.tree), revision }))
@@ -39,7 +38,7 @@ impl EtcdStore {
     ///
     /// [`StoreError::InvalidPrefix`], [`StoreError::NotText`], and connection errors.
     pub(crate) async fn load_at_revision(&self, prefix: &str, revision: i64) -> Result<Option<Tree>, StoreError> {
-        let contents = read_at(&self.session(), &ClusterKeys::new(prefix)?, revision, None, |_| {}).await?;
+        let contents = read_at(&self.session(), &ClusterKeys::new(prefix)?, revision, |_| {}).await?;
         Ok(contents.map(|contents| contents.tree))
     }
 
@@ -154,16 +153,15 @@ impl Contents {
     }
 }
 
-/// Reads the current contents, renewing `lock` meanwhile. `on_page` receives the number of keys read so far.
+/// Reads the current contents. `on_page` receives the number of keys read so far.
 pub(super) async fn read_current(
     session: &Session,
     keys: &ClusterKeys,
-    mut lock: Option<&mut SaveLock>,
     mut on_page: impl FnMut(usize),
 ) -> Result<Contents, StoreError> {
     for _ in 0..MAX_ATTEMPTS {
         let now = read_save_revisions(session, keys).await?.current;
-        if let Some(contents) = read_at(session, keys, now, lock.as_deref_mut(), &mut on_page).await? {
+        if let Some(contents) = read_at(session, keys, now, &mut on_page).await? {
             return Ok(contents);
         }
     }
@@ -177,7 +175,7 @@ pub(super) async fn count_keys(
     revision: i64,
 ) -> Result<Option<i64>, StoreError> {
     let Some((first, end)) = keys.configuration_range() else {
-        let contents = read_at(session, keys, revision, None, |_| {}).await?;
+        let contents = read_at(session, keys, revision, |_| {}).await?;
         return Ok(contents.map(|contents| contents.tree.len().try_into().unwrap_or(i64::MAX)));
     };
     let options = GetOptions::new().with_range(end).with_revision(revision).with_count_only();
@@ -189,7 +187,6 @@ async fn read_at(
     session: &Session,
     keys: &ClusterKeys,
     revision: i64,
-    mut lock: Option<&mut SaveLock>,
     mut on_page: impl FnMut(usize),
 ) -> Result<Option<Contents>, StoreError> {
     let options = GetOptions::new().with_revision(revision).with_count_only();
@@ -215,9 +212,6 @@ async fn read_at(
         added?;
         next = following?;
         on_page(texts.len());
-        if let Some(lock) = &mut lock {
-            lock.renew_if_due(session).await?;
-        }
     }
     contents.tree = texts.into_iter().collect();
     Ok(Some(contents))

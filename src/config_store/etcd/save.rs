@@ -86,11 +86,11 @@ impl EtcdStore {
                 write_difference(session, keys, lock, tree, options, on_progress).await
             } => staged,
         };
-        let Some(mut lock) = lock else { return staged.map(|staged| staged.report) };
+        let Some(lock) = lock else { return staged.map(|staged| staged.report) };
         // From here on, `stop` is ignored, because an interrupted save promises that readers do not see it.
         let outcome = match staged {
             Ok(StagedSave { mut report, replaced_revision: Some(replaced_revision), mut to_complete }) => {
-                let mut writer = Writer { session, keys, lock: &mut lock, replaced_revision };
+                let writer = Writer { session, keys, lock: &lock, replaced_revision };
                 let max_removed = options.max_removed.map(|percent| percent.to_string());
                 to_complete.extend(max_removed.map(|percent| TxnOp::put(keys.max_removed_key(), percent, None)));
                 writer.complete(to_complete).await.map(|revision| {
@@ -123,7 +123,7 @@ struct StagedSave {
 async fn write_difference(
     session: &Session,
     keys: &ClusterKeys,
-    lock: &mut SaveLock,
+    lock: &SaveLock,
     tree: &Tree,
     options: SaveOptions<'_>,
     mut on_progress: impl FnMut(Progress) + Send,
@@ -134,7 +134,7 @@ async fn write_difference(
         let reason = format!("configuration {expected} is no longer the active one");
         return Err(StoreError::Objected { prefix: keys.prefix(), reason });
     }
-    let current = read_current(session, keys, Some(&mut *lock), |keys| on_progress(Progress::Reading { keys })).await?;
+    let current = read_current(session, keys, |keys| on_progress(Progress::Reading { keys })).await?;
     let is_cluster_needed = options.objection.is_some() || options.draft.is_some();
     let cluster_of = |tree: &Tree| if is_cluster_needed { layout::read(tree).ok() } else { None };
     // etcd counts the keys while the cluster is built from them.
@@ -170,10 +170,8 @@ async fn write_difference(
         return Ok(StagedSave { report, replaced_revision: None, to_complete: Vec::new() });
     }
 
-    // Comparing millions of keys takes several seconds, so the lease may be due for renewal.
-    lock.renew_if_due(session).await?;
     let replaced_revision = current.last_updated.unwrap_or(0);
-    let mut writer = Writer { session, keys, lock, replaced_revision };
+    let writer = Writer { session, keys, lock, replaced_revision };
     writer.begin().await?;
     let (total, mut done) = (difference.len(), 0);
     let written = writer.write_all(transactions(keys, &difference, tree), |count| {
@@ -184,7 +182,7 @@ async fn write_difference(
     let to_complete = match options.draft {
         Some(draft) => {
             let change = if visible_revision.is_some() { difference } else { Difference::between(&previous, tree) };
-            let (operations, edition) = editions::prepare(&mut writer, draft, before, &change).await?;
+            let (operations, edition) = editions::prepare(&writer, draft, before, &change).await?;
             report.edition = edition;
             operations
         }

@@ -208,7 +208,7 @@ impl Watch {
             self.mirror = Some(mirror);
             return Ok((None, begin));
         }
-        self.mirror = match read_current(session, &self.keys, None, |_| {}).await {
+        self.mirror = match read_current(session, &self.keys, |_| {}).await {
             Ok(contents) if contents.last_updated == saved => Some(Mirror::of_contents(contents)),
             // Either a save has completed meanwhile and has yet to be delivered, or a key is not valid UTF-8. The
             // latter is an error only once it is saved, because it may be corrected before then.

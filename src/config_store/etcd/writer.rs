@@ -1,7 +1,6 @@
 //! Changes or deletes a cluster's keys under the save lock, in batches that fit into one etcd transaction. Writes fail
 //! as soon as another program completes a save.
 
-use std::pin::pin;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use etcd_client::{Compare, CompareOp, DeleteOptions, PutOptions, Txn, TxnOp, TxnResponse};
@@ -22,19 +21,19 @@ const MAX_IN_FLIGHT: usize = 16;
 pub(super) struct Writer<'a> {
     pub(super) session: &'a Session,
     pub(super) keys: &'a ClusterKeys,
-    pub(super) lock: &'a mut SaveLock,
+    pub(super) lock: &'a SaveLock,
     /// The current revision of `last_updated`, or 0 if the key is missing.
     pub(super) replaced_revision: i64,
 }
 
 impl Writer<'_> {
     /// Marks the beginning of a save.
-    pub(super) async fn begin(&mut self) -> Result<(), StoreError> {
+    pub(super) async fn begin(&self) -> Result<(), StoreError> {
         self.write(vec![TxnOp::put(self.keys.unfinished_save_key(), "", None)]).await
     }
 
     /// Executes operations that stay invisible to readers until the save completes.
-    pub(super) async fn write(&mut self, operations: Vec<TxnOp>) -> Result<(), StoreError> {
+    pub(super) async fn write(&self, operations: Vec<TxnOp>) -> Result<(), StoreError> {
         match self.transact(operations).await? {
             Outcome::Done { .. } => Ok(()),
             Outcome::Refused { error, .. } => Err(error),
@@ -44,14 +43,12 @@ impl Writer<'_> {
     /// Like [`Writer::write`] for many transactions in any order. Each comes with a count, which `on_done` receives.
     /// Returns only when all have succeeded, or one has failed.
     pub(super) async fn write_all(
-        &mut self,
+        &self,
         mut transactions: impl Iterator<Item = (Vec<TxnOp>, usize)>,
         mut on_done: impl FnMut(usize),
     ) -> Result<(), StoreError> {
         let session = self.session;
         let mut in_flight = FuturesUnordered::new();
-        // The renewals and the transactions share a connection, so neither may wait while the other is not polled.
-        let mut renewals = pin!(self.lock.keep_alive(session));
         loop {
             while in_flight.len() < MAX_IN_FLIGHT
                 && let Some((operations, count)) = transactions.next()
@@ -59,11 +56,7 @@ impl Writer<'_> {
                 let transaction = self.guarded(operations);
                 in_flight.push(async move { (session.transact(&transaction).await, count) });
             }
-            let next = tokio::select! {
-                error = &mut renewals => return Err(error),
-                next = in_flight.next() => next,
-            };
-            let Some((response, count)) = next else { return Ok(()) };
+            let Some((response, count)) = in_flight.next().await else { return Ok(()) };
             match self.outcome_of(&response?) {
                 Outcome::Done { .. } => on_done(count),
                 Outcome::Refused { error, .. } => return Err(error),
@@ -72,7 +65,7 @@ impl Writer<'_> {
     }
 
     /// Completes the save atomically with the operations `together_with`. Returns the revision at which readers see it.
-    pub(super) async fn complete(&mut self, together_with: Vec<TxnOp>) -> Result<i64, StoreError> {
+    pub(super) async fn complete(&self, together_with: Vec<TxnOp>) -> Result<i64, StoreError> {
         let time = seconds_since_epoch();
         let mut operations = together_with;
         operations.push(TxnOp::put(self.keys.last_updated_key(), &*time, None));
@@ -86,13 +79,13 @@ impl Writer<'_> {
     }
 
     /// Deletes all keys of the cluster, atomically for readers. The membership keys remain until their leases expire.
-    pub(super) async fn delete_all(&mut self) -> Result<(), StoreError> {
+    pub(super) async fn delete_all(&self) -> Result<(), StoreError> {
         let mut ranges: Vec<(String, String)> = self.keys.deletable_ranges().collect();
         if let Some(configuration) = self.keys.configuration_range() {
             ranges.push(configuration);
         } else {
             // Readers see the previous configuration until `last_updated` is deleted.
-            let present = read_current(self.session, self.keys, Some(&mut *self.lock), |_| {}).await?;
+            let present = read_current(self.session, self.keys, |_| {}).await?;
             self.begin().await?;
             for batch in batches(present.tree.keys().map(|key| (self.keys.absolute_key(key), None::<&str>)), None) {
                 self.write(batch).await?;
@@ -108,8 +101,7 @@ impl Writer<'_> {
     }
 
     /// Executes a transaction. It is idempotent, so it can be retried on another member.
-    async fn transact(&mut self, operations: Vec<TxnOp>) -> Result<Outcome, StoreError> {
-        self.lock.renew_if_due(self.session).await?;
+    async fn transact(&self, operations: Vec<TxnOp>) -> Result<Outcome, StoreError> {
         Ok(self.outcome_of(&self.session.transact(&self.guarded(operations)).await?))
     }
 
@@ -204,11 +196,11 @@ impl EtcdStore {
     pub async fn delete(&self, prefix: &str) -> Result<(), StoreError> {
         let session = &self.session();
         let keys = &ClusterKeys::new(prefix)?;
-        let mut lock = SaveLock::acquire(session, keys, &mut |_| {}).await?;
+        let lock = SaveLock::acquire(session, keys, &mut |_| {}).await?;
         let deleted = match read_save_revisions(session, keys).await {
             Ok(revisions) => {
                 let replaced_revision = revisions.last_save.unwrap_or(0);
-                Writer { session, keys, lock: &mut lock, replaced_revision }.delete_all().await
+                Writer { session, keys, lock: &lock, replaced_revision }.delete_all().await
             }
             Err(error) => Err(error),
         };
