@@ -105,7 +105,6 @@ pub enum Consequence {
     SetsRenamed,
     ProducerNameChanges,
     ComponentIdChanges,
-    OtherSetsAffected,
     PathMustBeCreatable,
     PathMustExist,
     ColumnsKept,
@@ -276,7 +275,6 @@ impl Consequence {
             Self::SetsRenamed => "The names of the metric sets change.",
             Self::ProducerNameChanges => "ProducerName changes in the data.",
             Self::ComponentIdChanges => "component_id changes in the data.",
-            Self::OtherSetsAffected => "With ldmsd 4.5.1, the daemon's other metric sets may also lose a sample.",
             Self::PathMustExist => "The new path must exist on the aggregator. Otherwise no rows are stored.",
             Self::ColumnsKept => {
                 "The SOS container keeps its columns, so rows are dropped or misaligned. Also change `container`."

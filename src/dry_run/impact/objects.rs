@@ -407,7 +407,6 @@ fn assess(
                 (changed.contains(&"instance"), Consequence::SetsRenamed),
                 (changed.contains(&"producer"), Consequence::ProducerNameChanges),
                 (changed.contains(&"component_id"), Consequence::ComponentIdChanges),
-                (site.relations.groups_above(daemon).count() > 1, Consequence::OtherSetsAffected),
             ];
             return Some((loss, effects.into_iter().filter_map(|(holds, effect)| holds.then_some(effect)).collect()));
         }
