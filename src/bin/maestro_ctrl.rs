@@ -3,6 +3,10 @@
 
 mod version;
 
+/// Reading a cluster and building its commands consist mostly of allocations.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> std::process::ExitCode {
     maestro::cli::maestro_ctrl(version::VERSION)
 }

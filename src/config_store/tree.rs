@@ -112,6 +112,10 @@ pub(crate) struct WriteCursor<'t> {
     path: String,
 }
 
+/// A key and its value can each have a hostlist, and etcd refuses a request of more than 1.5 MiB.
+pub(super) const MAX_HOSTLIST_BYTES: usize = 750 << 10;
+pub(super) const PARTS_SUFFIX: &str = "_parts";
+
 impl WriteCursor<'_> {
     /// Returns the tree that `write` writes. A later value for a key replaces an earlier one.
     pub(crate) fn build(write: impl FnOnce(&mut WriteCursor<'_>)) -> Tree {
@@ -135,6 +139,20 @@ impl WriteCursor<'_> {
 
     pub(crate) fn put(&mut self, segment: &str, value: impl Display) {
         self.at(segment).set(value);
+    }
+
+    /// Like [`WriteCursor::put`], but divides a hostlist that is too long for etcd over the list `<segment>_parts`.
+    pub(crate) fn put_hostlist(&mut self, segment: &str, hostlist: &str) {
+        if hostlist.len() <= MAX_HOSTLIST_BYTES {
+            return self.put(segment, hostlist);
+        }
+        let mut rest = hostlist;
+        let parts = std::iter::from_fn(|| {
+            let part;
+            (part, rest) = rest.split_at(rest.floor_char_boundary(MAX_HOSTLIST_BYTES));
+            Some(part).filter(|part| !part.is_empty())
+        });
+        self.put_list(&format!("{segment}{PARTS_SUFFIX}"), parts);
     }
 
     pub(crate) fn put_some(&mut self, segment: &str, value: &Option<impl Display>) {

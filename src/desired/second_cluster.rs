@@ -8,7 +8,7 @@ use super::updaters::ownership::{is_of_other_cluster, is_permanent};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
 use crate::util::Name;
-use crate::util::alternation::distinguishing_patterns;
+use crate::util::alternation::Population;
 
 /// The expression that matches all producers.
 const ALL: &str = ".*";
@@ -102,10 +102,10 @@ impl IndexedCluster {
         config: &mut DaemonConfig,
         observed: &Observation,
     ) {
-        let others: Vec<String> =
-            self.foreign_producers(aggregator, &observed.producers).into_iter().map(Name::to_string).collect();
+        let others = self.foreign_producers(aggregator, &observed.producers).into_iter().map(Name::as_str);
         let own = self.group_of(aggregator).into_iter().flat_map(|group| group.producers.keys());
-        let own = distinguishing_patterns(&own.map(Name::to_string).collect::<Vec<_>>(), &others);
+        let own: Vec<&str> = own.map(Name::as_str).collect();
+        let own = Population::of(others).distinguishing_patterns(&own);
         for wanted in config.updaters.iter_mut().filter(|wanted| wanted.updater.producers == [ALL]) {
             wanted.updater.producers.clone_from(&own);
         }

@@ -54,6 +54,10 @@ fn host_name_candidates(daemon: &ParsedDaemon) -> Vec<String> {
 
 /// Returns `name` without `host`, or `None` unless `host` is a separate word in a longer name.
 fn without_host(name: &str, host: &str) -> Option<String> {
+    // Compiling takes far longer, and an aggregator can have thousands of policies.
+    if !name.contains(host) {
+        return None;
+    }
     let expression = format!("^(?:(.+)[-_.:/])?{}(?:[-_.:/](.+))?$", regex::escape(host));
     let found = regex::Regex::new(&expression).ok()?.captures(name)?;
     match [found.get(1), found.get(2)].map(|part| part.map(|part| part.as_str())) {

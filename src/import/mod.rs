@@ -36,7 +36,7 @@ pub use limits::{Limit, LimitExceeded};
 pub(crate) use observed::render_running_daemon;
 pub use remark::{Location, Remark, RemarkKind};
 
-use crate::config::model::Cluster;
+use crate::config::model::{Cluster, Daemon};
 use crate::config::parse::plugins::PluginTable;
 use crate::util::input::with_line_feeds;
 use crate::util::{Name, hostlist};
@@ -120,7 +120,7 @@ fn name_daemon_groups(cluster: &mut Cluster) {
         let collected: BTreeSet<&Name> = group.producers.values().map(|producer| &producer.daemon).collect();
         let is_unmanaged = |name: &&Name| !cluster.is_managed(name);
         let unmanaged: Vec<Name> = collected.into_iter().filter(is_unmanaged).cloned().collect();
-        let name = Name::from(hostlist::fold(&unmanaged));
+        let name = Daemon::group_name(&hostlist::fold(&unmanaged).into(), &unmanaged);
         for member in unmanaged {
             if let Some(daemon) = cluster.daemons.get_mut(&member) {
                 daemon.group = name.clone();
@@ -130,6 +130,7 @@ fn name_daemon_groups(cluster: &mut Cluster) {
     let of_aggregators = cluster.groups.iter().map(|(name, group)| (name, &group.aggregators));
     let of_samplers = cluster.samplers.iter().map(|(name, group)| (name, &group.daemons));
     for (name, members) in of_samplers.chain(of_aggregators) {
+        let name = Daemon::group_name(name, members);
         for member in members {
             if let Some(daemon) = cluster.daemons.get_mut(member) {
                 daemon.group = name.clone();

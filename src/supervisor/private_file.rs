@@ -18,6 +18,7 @@ pub(super) fn open(path: &Path, options: &mut OpenOptions) -> io::Result<File> {
     let opened = options.mode(0o600).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path);
     let file = match opened {
         Ok(file) => file,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(error),
         Err(error) => {
             // The check explains an unexpected file type or owner better than the OS error does.
             if let Ok(metadata) = fs::symlink_metadata(path) {

@@ -6,7 +6,9 @@
 
 use std::fmt::Write as _;
 
-use super::ParseError;
+use itertools::Itertools;
+
+use super::{Name, ParseError};
 
 /// The maximum number of names in one hostlist.
 pub const MAX_NAMES: u64 = 1_000_000;
@@ -56,6 +58,10 @@ impl<'t> Hostlist<'t> {
         self.words.iter().map(Word::bytes).sum()
     }
 
+    pub(crate) fn longest_name(&self) -> usize {
+        self.words.iter().map(Word::longest_name).max().unwrap_or(0)
+    }
+
     pub(crate) fn expand(&self) -> Vec<String> {
         self.expand_as()
     }
@@ -88,6 +94,11 @@ pub fn fold<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> String {
         rest = &rest[length..];
     }
     words.join(",")
+}
+
+/// Returns the first and the last name in natural order, as a label for a list that is too long to repeat.
+pub(crate) fn outline(names: &[Name]) -> String {
+    names.iter().minmax().into_option().map_or_default(|(first, last)| format!("{first}...{last}"))
 }
 
 /// Like [`fold`], but names that differ in one number share a bracket even if the numbers have gaps: `n[1,3-4]`.
@@ -148,14 +159,18 @@ impl Word<'_> {
         })
     }
 
-    /// Returns the approximate memory of the names, assuming that all are as long as the longest.
-    fn bytes(&self) -> usize {
+    fn longest_name(&self) -> usize {
         let lengths = self.parts.iter().map(|part| match part {
             Part::Text(text) => text.len(),
             Part::Numbers(ranges) => ranges.iter().map(Range::digits).max().unwrap_or(0),
         });
+        lengths.sum()
+    }
+
+    /// Returns the approximate memory of the names, assuming that all are as long as the longest.
+    fn bytes(&self) -> usize {
         let count = usize::try_from(self.count()).unwrap_or(usize::MAX);
-        count.saturating_mul(lengths.sum::<usize>() + NAME_OVERHEAD_BYTES)
+        count.saturating_mul(self.longest_name() + NAME_OVERHEAD_BYTES)
     }
 
     /// Appends the word's names, varying the last bracket fastest. Each name takes time linear in its length.

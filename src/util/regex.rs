@@ -7,9 +7,11 @@
 //! - `bracket`: the bytes that a bracket expression matches.
 //! - `translation`: the same expression in the syntax of the `regex` crate.
 //! - `lists`: expressions that only list names.
+//! - `index`: the expressions that may match a name.
 //! - `perl`: syntax that has another meaning in Perl and Python.
 
 mod bracket;
+mod index;
 pub(super) mod lists;
 mod perl;
 #[cfg(test)]
@@ -17,13 +19,13 @@ mod tests;
 mod tokens;
 mod translation;
 
-use std::collections::HashSet;
-
 use ::regex::bytes::{RegexSet, RegexSetBuilder};
+use foldhash::HashSet;
 
 use super::HasVariable;
 use super::ParseError;
-use lists::{alternation, names_in};
+pub(crate) use index::{PrefixIndex, prefixes};
+use lists::listed_names;
 use translation::{Untranslatable, translate};
 
 /// The characters that have a special meaning in an expression.
@@ -70,14 +72,13 @@ impl Pattern {
 
     /// Returns `None` if one of the expressions does not compile. Without expressions, nothing matches.
     pub(crate) fn any_of<S: AsRef<str>>(expressions: impl IntoIterator<Item = S>) -> Option<Pattern> {
-        let mut pattern = Pattern { names: HashSet::new(), has_all: false, others: None };
+        let mut pattern = Pattern { names: HashSet::default(), has_all: false, others: None };
         let mut translated = Vec::new();
         for expression in expressions {
             let expression = expression.as_ref();
-            let names = names_in(expression);
             if expression == ".*" {
                 pattern.has_all = true;
-            } else if !names.is_empty() && alternation(names.iter().map(String::as_str)) == expression {
+            } else if let Some(names) = listed_names(expression) {
                 pattern.names.extend(names);
             } else {
                 translated.push(translate(expression).ok()?);
@@ -93,12 +94,7 @@ impl Pattern {
 
     /// Returns whether there are no expressions.
     pub(crate) fn is_empty(&self) -> bool {
-        self.listed_names().is_some_and(HashSet::is_empty)
-    }
-
-    /// Returns all names that match, if the expressions list them.
-    pub(crate) fn listed_names(&self) -> Option<&HashSet<String>> {
-        (!self.has_all && self.others.is_none()).then_some(&self.names)
+        !self.has_all && self.others.is_none() && self.names.is_empty()
     }
 
     pub(crate) fn is_match(&self, name: &str) -> bool {

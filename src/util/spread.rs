@@ -16,12 +16,20 @@ pub(crate) enum Spread {
 /// Distributes a text over a number of daemons. Only a hostlist with brackets is distributed. If it has fewer values
 /// than there are daemons, each value applies to a block of daemons, as with hosts and ports.
 pub(crate) fn spread(text: &str, daemons: usize) -> Spread {
-    let list = if text.contains('[') { Hostlist::parse(text).ok() } else { None };
-    match list.map(|list| (list.count(), list)) {
+    match list_in(text).map(|list| (list.count(), list)) {
         None => Spread::Same,
         Some((count, _)) if count == 0 || !daemons.is_multiple_of(count) => Spread::Uneven(count),
         Some((count, list)) => Spread::Each(stretch(&list.expand(), daemons / count)),
     }
+}
+
+/// Returns the length of the longest value that [`spread`] gives a daemon.
+pub(crate) fn longest_value(text: &str) -> usize {
+    list_in(text).map_or(text.len(), |list| list.longest_name())
+}
+
+fn list_in(text: &str) -> Option<Hostlist<'_>> {
+    if text.contains('[') { Hostlist::parse(text).ok() } else { None }
 }
 
 /// Repeats each item `block` times.

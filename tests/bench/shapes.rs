@@ -34,13 +34,17 @@ enum Shape {
     OneGroup,
     /// An entry for each node, which advertises itself to a group of 100.
     Advertising,
+    /// A plugin, a store plugin and a storage policy for each 10 nodes, in one group.
+    Teams,
+    /// One entry that lists the boards of a Cray EX as Slurm folds them, and the component ID of each node.
+    Cray,
 }
 
 #[derive(Debug, Parser)]
 struct Options {
     #[arg(long, value_delimiter = ',', default_value = "3000,30000")]
     nodes: Vec<usize>,
-    #[arg(long, value_delimiter = ',', default_value = "hostlists,inventory,looped,one-group,advertising")]
+    #[arg(long, value_delimiter = ',', default_value = "hostlists,inventory,looped,one-group,advertising,teams,cray")]
     shapes: Vec<Shape>,
     /// The `maestro_ctrl` of another release, to be run in turns with this one
     #[arg(long)]
@@ -97,14 +101,59 @@ async fn measure(program: &Path, shape: Shape, nodes: usize) -> Vec<f64> {
     COMMANDS.iter().map(run).collect()
 }
 
-/// Returns a site in which each rack has a pair of aggregators, and one aggregator stores.
 fn site(shape: Shape, nodes: usize, interval: &str) -> String {
-    let size = match shape {
-        Shape::Inventory => 30,
-        Shape::Hostlists | Shape::Advertising => 100,
-        Shape::Looped => 300,
-        Shape::OneGroup => nodes,
-    };
+    match shape {
+        Shape::Inventory => racks(shape, nodes, 30, interval),
+        Shape::Hostlists | Shape::Advertising => racks(shape, nodes, 100, interval),
+        Shape::Looped => racks(shape, nodes, 300, interval),
+        Shape::OneGroup => racks(shape, nodes, nodes, interval),
+        Shape::Teams => teams(nodes / 10, interval),
+        Shape::Cray => cray(nodes / 2, interval),
+    }
+}
+
+fn daemon(names: &str, more: &str) -> String {
+    let endpoints = "[ { ports: 411, maestro_comm: true, auth: munge } ]";
+    format!("  - {{ names: '{names}', hosts: '{names}', endpoints: {endpoints}{more} }}\n")
+}
+
+/// Returns the sections `daemons` and `aggregators` of a site in which one group collects all nodes.
+fn one_level(nodes: &str, more: &str, interval: &str) -> String {
+    format!(
+        "daemons:\n{}{}aggregators:\n\
+         - {{ daemons: 'agg[1-8]', peers: [ {{ daemons: '{nodes}', updaters: [ {{ interval: {interval} }} ] }} ] }}\n",
+        daemon(nodes, more),
+        daemon("agg[1-8]", ", environment: { STORE: 'agg[1-8]' }"),
+    )
+}
+
+fn teams(teams: usize, interval: &str) -> String {
+    let each = |line: &dyn Fn(usize) -> String| (1..=teams).map(line).join("\n");
+    format!(
+        "{}samplers:\n{}\nplugins:\n{}\n{}\nstores:\n{}\n",
+        one_level(&format!("t[1-{teams}]n[1-10]"), "", interval),
+        each(&|team| format!("  - {{ daemons: 't{team}n[1-10]', plugins: [ m{team} ] }}")),
+        each(&|team| format!("  m{team}: {{ plugin: meminfo, interval: {interval}, config: {{ schema: m{team} }} }}")),
+        each(&|team| format!("  csv{team}: {{ plugin: store_csv, config: {{ path: '/data/{team}/${{STORE}}' }} }}")),
+        each(&|team| format!(
+            "  m{team}: {{ daemons: 'agg[1-8]', plugin: csv{team}, container: site, schema: m{team} }}"
+        )),
+    )
+}
+
+fn cray(boards: usize, interval: &str) -> String {
+    let places = || (0..boards).map(|board| (1000 + board / 128, board / 16 % 8, board / 2 % 8, board % 2));
+    let names = places().map(|(x, c, s, b)| format!("x{x}c{c}s{s}b{b}n[0-1]")).join(",");
+    let ids = places().map(|(x, c, s, b)| format!("{x}{c}{s}{b}0-{x}{c}{s}{b}1")).join(",");
+    format!(
+        "{}samplers: [ {{ daemons: '{names}', plugins: [ meminfo ] }} ]\n\
+         plugins: {{ meminfo: {{ interval: {interval} }} }}\n",
+        one_level(&names, &format!(", environment: {{ NODE: '{names}', LDMS_COMPONENT_ID: '[{ids}]' }}"), interval),
+    )
+}
+
+/// Returns a site in which each rack of `size` nodes has a pair of aggregators, and one aggregator stores.
+fn racks(shape: Shape, nodes: usize, size: usize, interval: &str) -> String {
     let (size, racks) = (size.min(nodes), (nodes / size).max(1));
     let all = |rack: usize| (1..=size).map(move |node| format!("r{rack}n{node}"));
     let entries: Vec<(usize, String)> = match shape {
@@ -113,11 +162,6 @@ fn site(shape: Shape, nodes: usize, interval: &str) -> String {
     };
     let updaters = format!("updaters: [ {{ interval: {interval} }} ]");
     let peer = |names: String| format!("{{ daemons: '{names}', {updaters} }}");
-    let daemon = |names: &str, more: &str| {
-        format!(
-            "  - {{ names: '{names}', hosts: '{names}', endpoints: [ {{ ports: 411, maestro_comm: true, auth: munge }} ]{more} }}\n"
-        )
-    };
     let node = |(index, (_, names)): (usize, &(usize, String))| {
         let serial = format!(", environment: {{ SERIAL: S{:08x} }}", (index as u32).wrapping_mul(2_654_435_761));
         daemon(names, if shape == Shape::Inventory { &serial } else { "" })

@@ -4,6 +4,8 @@
 //! - `diagnostics`: the errors and warnings for invalid files.
 //! - `yaml_keys`: the ldmsd command for each YAML key, as documented in the guide.
 //! - `startup_files`: generated ldmsd configuration files, compared with those of the Python maestro.
+//! - `one_file`: the file of a single daemon.
+//! - `long_hostlists`: names that fold badly.
 //! - `offsets`: the updater offsets that maestro chooses where a file omits them.
 //! - `replaced_times`: the written times that maestro replaces.
 //! - `slurm_listener`: the additional listener for Slurm.
@@ -16,7 +18,9 @@ mod etcd_layout;
 mod fuzzed;
 mod generated;
 mod importing;
+mod long_hostlists;
 mod offsets;
+mod one_file;
 mod reading;
 mod replaced_times;
 mod slurm_listener;

@@ -77,8 +77,9 @@ async fn print(
     daemon: &str,
     version: Option<Numbering>,
 ) -> anyhow::Result<()> {
-    let (cluster, mut files) = prepare(selection, purpose, version).await?;
+    let cluster = read(selection, purpose).await?;
     let name = find_daemon_name(&cluster, daemon)?;
+    let mut files = for_ldmsd(StartupFiles::of_daemon(&cluster, name), version).await;
     // Under `ldmsd -y`, this is the daemon's own host.
     if files.listens_for_slurm(name) && LdmsdProgram::of_caller().await.is_some() {
         files = files.with_taken_ports(taken_localhost_ports(&[&cluster.daemons[name]]).await);
@@ -106,11 +107,12 @@ pub async fn write_files(
     version: Option<Numbering>,
 ) -> anyhow::Result<()> {
     let purpose = if daemon.is_some() { Purpose::GenerateOneFile } else { Purpose::GenerateFiles };
-    let (cluster, files) = prepare(selection, purpose, version).await?;
-    let names: Vec<&Name> = match daemon {
-        Some(daemon) => vec![find_daemon_name(&cluster, daemon)?],
-        None => cluster.daemons.keys().collect(),
+    let cluster = read(selection, purpose).await?;
+    let (names, files) = match daemon.map(|daemon| find_daemon_name(&cluster, daemon)).transpose()? {
+        Some(name) => (vec![name], StartupFiles::of_daemon(&cluster, name)),
+        None => (cluster.daemons.keys().collect(), StartupFiles::of(&cluster)),
     };
+    let files = for_ldmsd(files, version).await;
     fs::create_dir_all(directory).with_context(|| format!("cannot create directory {}", directory.display()))?;
     let outcomes = in_parallel(&names, |name| {
         let file = match files.generate(name) {
@@ -148,11 +150,7 @@ pub async fn write_files(
     Ok(())
 }
 
-async fn prepare(
-    selection: &Selection,
-    purpose: Purpose,
-    version: Option<Numbering>,
-) -> anyhow::Result<(Arc<Cluster>, StartupFiles)> {
+async fn read(selection: &Selection, purpose: Purpose) -> anyhow::Result<Arc<Cluster>> {
     let cluster = match &selection.ldms_config {
         Some(path) => {
             let file = cli::read_cluster_file(path, purpose)?;
@@ -166,13 +164,16 @@ async fn prepare(
             cluster => cluster?,
         },
     };
+    Ok(Arc::new(cluster))
+}
+
+/// Adapts the files to the given version of LDMS, or else to the ldmsd that runs this program.
+async fn for_ldmsd(files: StartupFiles, version: Option<Numbering>) -> StartupFiles {
     let version = match version {
         Some(version) => version,
         None => LdmsdProgram::of_caller().await.and_then(|ldmsd| ldmsd.version).unwrap_or(Numbering::V45),
     };
-    let cluster = Arc::new(cluster);
-    let files = StartupFiles::of(&cluster).for_version(version).with_default_memory();
-    Ok((cluster, files))
+    files.for_version(version).with_default_memory()
 }
 
 /// Warns once about each command or object that the files of some daemons omit.

@@ -62,7 +62,7 @@ record! {
         name: Name as External;
         /// The daemon that has the endpoint.
         daemon: Name as External;
-        /// The hostlist that names the daemon's group, as written.
+        /// The name of the daemon's entry in the YAML.
         daemon_group: Name as External;
         /// The endpoint over which the daemon is collected.
         endpoint: Name as External;
@@ -261,7 +261,7 @@ record! {
         /// Path of the decomposition file, which maps metric sets to rows.
         /// Type: string. Required with `regex`.
         decomposition: Option<String> = "decomposition" | "decomp", "strgp_add decomposition=";
-        /// Time between two flushes of the store. LDMS 4.5.3 ignores it with a `decomposition`.
+        /// Time between two flushes of the store. LDMS 4.5 ignores it with a `decomposition`.
         /// Type: duration. Default: No periodic flush.
         flush: Option<Interval> = "flush", "strgp_add flush=";
         /// Access permissions of the storage policy in ldmsd.

@@ -1,7 +1,5 @@
 //! Evaluates the regular expressions of an updater to determine which producers and metric sets it covers.
 
-use std::collections::HashSet;
-
 use super::{MatchField, Updater, parse_share_name};
 use crate::ldmsd::observation::{ObservedProducerSet, ObservedUpdater};
 use crate::util::Name;
@@ -24,11 +22,6 @@ impl Coverage {
     /// Returns whether the updater covers a producer.
     pub(crate) fn has(&self, producer: &Name) -> bool {
         self.producers.has(producer)
-    }
-
-    /// Returns the producers that the updater covers, if its expressions list them.
-    pub(super) fn listed_producers(&self) -> Option<&HashSet<String>> {
-        self.producers.0.listed_names()
     }
 
     /// Returns whether the updater fetches a set, provided that it covers the set's producer.

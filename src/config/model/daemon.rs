@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::config::yaml::kinds::{Bytes, External, Flag, Transport};
 use crate::config::yaml::record::record;
-use crate::util::{Name, RelativeWeight};
+use crate::util::{Name, RelativeWeight, hostlist};
 
 record! {
     /// One ldmsd.
@@ -22,7 +22,7 @@ record! {
         /// equal block of consecutive daemons.
         /// Type: hostlist. Required.
         host: String as External = "hosts", "prdcr_add host=", "listen host=";
-        /// The hostlist that names the daemon in the YAML, as written (`sampler-[1-8]`).
+        /// The name of the daemon's entry in the YAML. See [`Daemon::group_name`].
         group: Name as External;
         /// Addresses that the daemons listen on.
         /// Type: list. Required.
@@ -52,7 +52,16 @@ record! {
     }
 }
 
+/// The longest hostlist that serves as the name of an entry of `daemons`.
+const MAX_GROUP_NAME_BYTES: usize = 1_000;
+
 impl Daemon {
+    /// Returns the name of an entry: its hostlist as written (`sampler-[1-8]`), or `FIRST...LAST` if that is long. Each
+    /// generated file and each producer in etcd has a copy.
+    pub(crate) fn group_name(hostlist: &Name, daemons: &[Name]) -> Name {
+        if hostlist.len() > MAX_GROUP_NAME_BYTES { hostlist::outline(daemons).into() } else { hostlist.clone() }
+    }
+
     /// Returns whether any endpoint authenticates with munge.
     pub(crate) fn uses_munge(&self) -> bool {
         self.endpoints.iter().any(|endpoint| endpoint.auth.plugin == "munge")

@@ -3,13 +3,15 @@
 //! The members of a group are configured alike, but downstream daemons can treat them differently. Whether a set is
 //! stored then depends on the member that collects it.
 
+mod rules;
 mod stops;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 
+use self::rules::GroupRules;
 pub(crate) use self::stops::{Passage, Skip};
 
-use super::{AggregatorGroup, Cluster, Coverage, Plugin, PolicyFilter, Relations, Updater, parse_share_name};
+use super::{Cluster, Plugin, Relations};
 use crate::ldmsd::observation::ObservedProducerSet;
 use crate::util::HasVariable;
 use crate::util::{Name, NameSet};
@@ -36,70 +38,6 @@ pub(crate) struct Routes<'a> {
     selects_sets: bool,
     /// The groups that subscribe to streams or messages.
     subscribing: Vec<&'a Name>,
-}
-
-struct GroupRules<'a> {
-    /// The coverage is `None` for an updater that only ldmsd can evaluate.
-    updaters: Vec<(&'a Updater, Option<Coverage>)>,
-    /// The indexes of the updaters that list their producers, by producer. A group can have one for each node.
-    listing: HashMap<String, Vec<usize>>,
-    /// The indexes of the other updaters.
-    matching: Vec<usize>,
-    policies: Vec<PolicyFilter<'a>>,
-    /// The members, grouped by how downstream daemons treat them. Most groups have one such class.
-    classes: Vec<Vec<&'a Name>>,
-}
-
-impl<'a> GroupRules<'a> {
-    fn of(group: &'a AggregatorGroup) -> GroupRules<'a> {
-        let policies = group.stores.values();
-        let policies = policies
-            .map(|policy| PolicyFilter::new(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers));
-        let updaters: Vec<_> = group.updaters.iter().map(|updater| (updater, Coverage::of(updater))).collect();
-        let (mut listing, mut matching) = (HashMap::<_, Vec<_>>::new(), Vec::new());
-        for (index, (_, coverage)) in updaters.iter().enumerate() {
-            match coverage.as_ref().and_then(Coverage::listed_producers) {
-                Some(names) => names.iter().for_each(|name| listing.entry(name.clone()).or_default().push(index)),
-                None => matching.push(index),
-            }
-        }
-        GroupRules { updaters, listing, matching, policies: policies.collect(), classes: Vec::new() }
-    }
-
-    /// Returns the indexes of the updaters that may cover a producer.
-    fn covering(&self, producer: &Name) -> impl Iterator<Item = usize> {
-        let of_whole = parse_share_name(producer).and_then(|(whole, _)| self.listing.get(whole.as_str()));
-        let listed = self.listing.get(producer.as_str()).into_iter().chain(of_whole).flatten();
-        let matches = |index: &&usize| self.updaters[**index].1.as_ref().is_none_or(|coverage| coverage.has(producer));
-        listed.chain(self.matching.iter().filter(matches)).copied()
-    }
-
-    /// Returns the updaters that may fetch a set from a producer. `None` is a set whose name is unknown.
-    fn selecting(
-        &self,
-        producer: &Name,
-        set: Option<SetIdentity<'_>>,
-    ) -> impl Iterator<Item = &(&'a Updater, Option<Coverage>)> {
-        self.covering(producer).map(|index| &self.updaters[index]).filter(move |(_, coverage)| {
-            coverage.as_ref().zip(set).is_none_or(|(coverage, set)| coverage.may_fetch(set.name, set.schema))
-        })
-    }
-
-    fn fetches(&self, producer: &Name, set: SetIdentity<'_>) -> bool {
-        self.selecting(producer, Some(set)).next().is_some()
-    }
-
-    fn stores(&self, producer: &Name, schema: &str) -> bool {
-        self.policies.iter().any(|policy| policy.matches(schema, producer))
-    }
-
-    /// Returns the updaters that cover a producer, and for each policy whether it applies.
-    fn treatment_of(&self, producer: &Name) -> (Vec<usize>, Vec<bool>) {
-        (
-            self.covering(producer).collect(),
-            self.policies.iter().map(|policy| policy.matches_producer(producer)).collect(),
-        )
-    }
 }
 
 impl<'a> Routes<'a> {
@@ -129,9 +67,8 @@ impl<'a> Routes<'a> {
 
     /// Returns the storage policies of all groups that match a schema.
     pub(crate) fn policies_for(&self, schema: &str) -> impl Iterator<Item = &Name> {
-        let policies =
-            self.groups.iter().flat_map(|(name, rules)| self.cluster.groups[*name].stores.keys().zip(&rules.policies));
-        policies.filter(move |(_, policy)| policy.matches_schema(schema)).map(|(name, _)| name)
+        let policies = self.groups.values().flat_map(|rules| &rules.policies);
+        policies.filter(move |(_, policy)| policy.matches_schema(schema)).map(|(name, _)| *name)
     }
 
     /// Returns whether a set that `daemon` samples or has collected reaches a store under some placement.
@@ -157,8 +94,7 @@ impl<'a> Routes<'a> {
         schema: &str,
     ) -> BTreeSet<(&'a Name, &'a Name)> {
         let Some((&group, rules)) = self.groups.get_key_value(group) else { return BTreeSet::new() };
-        let own = self.cluster.groups[group].stores.keys().zip(&rules.policies);
-        let own = own.filter(|(_, policy)| policy.matches(schema, producer)).map(|(name, _)| (group, name));
+        let own = rules.storing(producer, schema).map(|name| (group, name));
         let hops = rules.classes.iter().flat_map(|class| self.next_hops(class[0]));
         own.chain(hops.flat_map(|(next, _, producer)| self.policies_awaiting(next, &producer, schema))).collect()
     }

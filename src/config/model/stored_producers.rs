@@ -1,10 +1,12 @@
 //! Converts the producer names in a storage policy to the regular expressions that ldmsd expects.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::HashMap;
 
-use super::{AggregatorGroup, Producer};
+use itertools::Itertools;
+
+use super::AggregatorGroup;
 use crate::util::Name;
-use crate::util::alternation::distinguishing_patterns;
+use crate::util::alternation::Population;
 
 /// Ends a regular expression so that it also matches the parts of a split producer, such as `node-1~2`.
 const OPTIONAL_SHARE_SUFFIX: &str = "(~[0-9]+)?$";
@@ -12,29 +14,32 @@ const OPTIONAL_SHARE_SUFFIX: &str = "(~[0-9]+)?$";
 /// Replaces the producer names in a group's storage policies with anchored expressions. ldmsd does not anchor
 /// expressions, so a policy with the bare name `node-1` would also store data from `node-10`.
 pub(super) fn anchor_producer_names(AggregatorGroup { producers, stores, .. }: &mut AggregatorGroup) {
-    for policy in stores.values_mut().filter(|policy| !policy.producers.is_empty()) {
-        policy.producers = to_anchored_patterns(&policy.producers, producers);
+    if stores.values().all(|policy| policy.producers.is_empty()) {
+        return;
+    }
+    // A daemon's name may differ from its producer name.
+    let names = producers.values().flat_map(|one| [&one.name, &one.daemon].map(|name| (name.as_str(), &one.name)));
+    let by_name = names.into_group_map();
+    let population = Population::of(producers.keys().map(Name::as_str));
+    for policy in stores.values_mut() {
+        policy.producers = to_anchored_patterns(&policy.producers, &by_name, &population);
     }
 }
 
-fn to_anchored_patterns(written: &[String], producers: &BTreeMap<Name, Producer>) -> Vec<String> {
-    let written: BTreeSet<Name> = written.iter().map(|text| Name::from(text.as_str())).collect();
-    // A daemon's name may differ from its producer name.
-    let is_named = |producer: &Producer| written.contains(&producer.name) || written.contains(&producer.daemon);
-    let (own, others): (Vec<&Producer>, Vec<&Producer>) = producers.values().partition(|one| is_named(one));
-    let names: BTreeSet<&Name> = own.iter().flat_map(|producer| [&producer.name, &producer.daemon]).collect();
-    let mut expressions: Vec<String> =
-        written.iter().filter(|text| !names.contains(text)).map(ToString::to_string).collect();
-    if own.is_empty() {
-        return expressions;
-    }
-    let [own, others] = [own, others].map(|all| all.into_iter().map(|one| one.name.to_string()).collect::<Vec<_>>());
+fn to_anchored_patterns(
+    written: &[String],
+    by_name: &HashMap<&str, Vec<&Name>>,
+    population: &Population<'_>,
+) -> Vec<String> {
+    let expressions = written.iter().map(String::as_str).filter(|text| !by_name.contains_key(text));
+    let expressions = expressions.map(Name::from).sorted().dedup().map(|text| text.to_string());
+    let own = written.iter().filter_map(|text| by_name.get(text.as_str())).flatten().sorted().dedup();
+    let own = own.map(|name| name.as_str()).collect_vec();
     let with_shares = |expression: String| match expression.strip_suffix('$') {
         Some(names) => format!("{names}{OPTIONAL_SHARE_SUFFIX}"),
         None => expression,
     };
-    expressions.extend(distinguishing_patterns(&own, &others).into_iter().map(with_shares));
-    expressions
+    expressions.chain(population.distinguishing_patterns(&own).into_iter().map(with_shares)).collect()
 }
 
 #[cfg(test)]

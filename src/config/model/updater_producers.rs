@@ -5,12 +5,13 @@
 //! `prdcr_listen`. The producers of an entry without updaters use the updaters of the other entries. ldmsd can
 //! distinguish producers only by name.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use itertools::Itertools;
 
 use super::{AggregatorGroup, Producer, ProducerKind, Updater};
-use crate::util::alternation::distinguishing_patterns;
+use crate::util::alternation::Population;
 use crate::util::{Name, regex};
 
 /// The regular expression for an updater's producers, if the YAML specifies none.
@@ -28,27 +29,26 @@ pub(super) fn narrow_updaters_to_own_producers(group: &mut AggregatorGroup) {
     // An aggregator only connects to a bridge, which has no metric sets to update.
     let collected: Vec<&Producer> =
         group.producers.values().filter(|producer| producer.kind != ProducerKind::Bridge).collect();
-    let mut users: BTreeMap<Option<&Name>, BTreeSet<&Name>> = BTreeMap::new();
+    let population = LazyCell::new(|| Population::of(collected.iter().map(|producer| producer.name.as_str())));
+    let mut users: BTreeMap<Option<&Name>, Vec<&Name>> = BTreeMap::new();
     for producer in &collected {
         // `None` stands for every updater.
         let updaters = producer.updaters.iter().filter(is_known).map(Some).pad_using(1, |_| None);
-        updaters.for_each(|updater| _ = users.entry(updater).or_default().insert(&producer.name));
+        updaters.for_each(|updater| users.entry(updater).or_default().push(&producer.name));
     }
     let listens = !group.listeners.is_empty();
     let producers_of = |updater: &Updater| {
         if updater.producers != [ALL_PRODUCERS_PATTERN] {
             return updater.producers.clone();
         }
-        let own: BTreeSet<&Name> =
-            [Some(&updater.name), None].iter().filter_map(|key| users.get(key)).flatten().copied().collect();
+        let own = [Some(&updater.name), None].into_iter().filter_map(|key| users.get(&key)).kmerge().dedup();
+        let own: Vec<&str> = own.map(|name| name.as_str()).collect();
         let is_for_advertised = listens && (!referenced.contains(&updater.name) || referenced.len() == known.len());
         let is_for_all = own.len() == collected.len() && is_for_advertised == listens;
         if is_for_all || (own.is_empty() && !is_for_advertised) {
             return updater.producers.clone();
         }
-        let others = collected.iter().map(|producer| &producer.name).filter(|name| !own.contains(name));
-        let names: Vec<String> = own.iter().map(ToString::to_string).collect();
-        let mut expressions = distinguishing_patterns(&names, others.map(Name::as_str));
+        let mut expressions = population.distinguishing_patterns(&own);
         expressions.extend(is_for_advertised.then(|| ADVERTISED_PRODUCER_PATTERN.to_owned()));
         expressions
     };

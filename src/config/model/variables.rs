@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use itertools::Itertools;
+
 use super::{Cluster, Daemon};
 use crate::util::{Interval, Name};
 
@@ -47,13 +49,13 @@ impl Cluster {
     /// their daemons.
     pub(crate) fn resolve_interval_variables(&mut self) {
         let Cluster { daemons, groups, samplers, plugins } = self;
-        for (key, plugin) in plugins {
-            let of_samplers = samplers.values().filter(|group| group.plugins.contains(key));
-            let of_aggregators = groups.values().filter(|group| group.plugins.contains(key));
-            let users =
-                of_samplers.flat_map(|group| &group.daemons).chain(of_aggregators.flat_map(|group| &group.aggregators));
+        let of_samplers = samplers.values().map(|group| (&group.plugins, &group.daemons));
+        let of_aggregators = groups.values().map(|group| (&group.plugins, &group.aggregators));
+        let uses = of_samplers.chain(of_aggregators).flat_map(|(keys, users)| keys.iter().map(move |key| (key, users)));
+        for (key, users) in uses.into_group_map() {
+            let Some(plugin) = plugins.get_mut(key) else { continue };
             for time in plugin.interval.iter_mut().chain(&mut plugin.offset) {
-                resolve_if_uniform(time, users.clone(), daemons);
+                resolve_if_uniform(time, users.iter().copied().flatten(), daemons);
             }
         }
         for group in groups.values_mut() {

@@ -1,12 +1,13 @@
 //! `aggregators`: reads groups of daemons, what they collect, and what they subscribe to.
 
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 
+use foldhash::HashSet;
 use itertools::Itertools;
 
 use super::advertise::{self, Advertisement};
-use super::daemons::Daemons;
+use super::daemons::{Daemons, Owner};
 use super::listeners;
 use super::plugins::{self, PluginTable, PluginUse};
 use super::{samplers, updaters};
@@ -246,7 +247,7 @@ impl AggregatorsReader<'_> {
 
     fn add_producers(&mut self, group_name: &Name, group: &mut AggregatorGroup, peers: Peers) {
         let Peers { endpoints, daemons, template, reconnect, .. } = peers;
-        let owners: Option<BTreeSet<Name>> =
+        let owners: Option<HashSet<Name>> =
             daemons.map(|daemons| self.daemons.resolve(&daemons, self.report).into_iter().collect());
         let mut foreign = Vec::new();
         let mut own = Vec::new();
@@ -257,16 +258,16 @@ impl AggregatorsReader<'_> {
             self.with_reconnect.entry(group_name.clone()).or_default().extend(names.iter().cloned());
         }
         for name in names {
-            let Some(daemon) = self.daemons.daemon_of_endpoint(&name) else { continue };
-            if owners.as_ref().is_some_and(|owners| !owners.contains(&daemon.name)) {
+            let Some(Owner { daemon, group: daemon_group, .. }) = self.daemons.owner_of(&name) else { continue };
+            if owners.as_ref().is_some_and(|owners| !owners.contains(daemon)) {
                 foreign.push(name);
-            } else if group.aggregators.binary_search(&daemon.name).is_ok() {
+            } else if group.aggregators.binary_search(daemon).is_ok() {
                 own.push(name);
             } else {
                 let producer = Producer {
                     name: name.clone(),
-                    daemon: daemon.name.clone(),
-                    daemon_group: daemon.group.clone(),
+                    daemon: daemon.clone(),
+                    daemon_group: daemon_group.clone(),
                     endpoint: name.clone(),
                     ..template.clone()
                 };

@@ -1,10 +1,12 @@
 //! `daemons`: reads every ldmsd and the endpoints that it listens on.
 
 use std::cell::LazyCell;
-use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use foldhash::fast::RandomState;
+use foldhash::{HashMap, HashMapExt, HashSet};
+use indexmap::map::{Entry, IndexMap};
 use itertools::Itertools;
 
 use super::daemon_options::{COMMAND_PERM, COMMAND_SEPARATOR, expected};
@@ -26,15 +28,26 @@ use crate::util::{Name, Permission, hostlist};
 /// The approximate memory of a daemon, excluding its names and endpoints.
 const DAEMON_BYTES: usize = 1500;
 
+/// Names in the order of the file. A file refers to each several times, and a search in a sorted map is slower.
+type NameIndex<T> = IndexMap<Name, T, RandomState>;
+
+/// The daemon of an endpoint.
+pub(super) struct Owner {
+    pub(super) daemon: Name,
+    /// See [`Daemon::group`].
+    pub(super) group: Name,
+    /// Where the endpoint is named.
+    position: Position,
+}
+
 #[derive(Default)]
 pub(super) struct Daemons {
     pub(super) by_name: BTreeMap<Name, Daemon>,
-    /// Where each entry names its daemons, by its hostlist as written.
-    positions: BTreeMap<Name, Position>,
+    /// Where each daemon is named.
+    positions: NameIndex<Position>,
     /// The authentication domain of each endpoint entry, and where its endpoints are named.
     domains: Vec<(Position, AuthDomain)>,
-    /// The daemon of each endpoint, and where the endpoint is named.
-    endpoints: BTreeMap<Name, (Name, Position)>,
+    endpoints: NameIndex<Owner>,
     /// Whether an entry of the `daemons` section could not be read. Unknown names are then not reported, since that
     /// entry may define them.
     incomplete: bool,
@@ -46,29 +59,30 @@ impl Daemons {
     pub(super) fn read(section: Option<&Node>, report: &Report) -> Daemons {
         let entries = section.and_then(|node| list_of(node, "daemons", report));
         let mut daemons = Daemons { incomplete: entries.is_none(), ..Daemons::default() };
-        let section = entries.unwrap_or_default();
-        for node in section {
+        let mut all = Vec::new();
+        for node in entries.unwrap_or_default() {
             match Fields::of(node, Daemon::WHAT, report) {
-                Some(fields) => daemons.read_entry(&fields, report),
+                Some(fields) => daemons.read_entry(&fields, &mut all, report),
                 None => daemons.incomplete = true,
             }
         }
+        daemons.by_name = BTreeMap::from_iter(all);
         daemons.warn_about_ambiguous_domains(report);
         daemons
     }
 
     pub(super) fn endpoint(&self, name: &Name) -> Option<(&Daemon, &Endpoint)> {
-        let daemon = self.daemon_of_endpoint(name)?;
+        let daemon = self.by_name.get(&self.owner_of(name)?.daemon)?;
         Some((daemon, daemon.endpoints.iter().find(|endpoint| endpoint.name == *name)?))
     }
 
-    pub(super) fn daemon_of_endpoint(&self, name: &Name) -> Option<&Daemon> {
-        self.by_name.get(&self.endpoints.get(name)?.0)
+    pub(super) fn owner_of(&self, endpoint: &Name) -> Option<&Owner> {
+        self.endpoints.get(endpoint)
     }
 
     /// Returns the names that are daemons, and reports the others.
     pub(super) fn resolve(&self, names: &Names, report: &Report) -> Vec<Name> {
-        self.known(names, "daemon", &self.by_name, report)
+        self.known(names, "daemon", &self.positions, report)
     }
 
     /// Returns the names that are endpoints, and reports the others.
@@ -76,10 +90,11 @@ impl Daemons {
         self.known(names, "endpoint", &self.endpoints, report)
     }
 
-    fn known<T>(&self, names: &Names, kind: &str, all: &BTreeMap<Name, T>, report: &Report) -> Vec<Name> {
+    fn known<T>(&self, names: &Names, kind: &str, all: &NameIndex<T>, report: &Report) -> Vec<Name> {
         let (known, unknown): (Vec<Name>, Vec<Name>) =
             names.list.iter().cloned().partition(|name| all.contains_key(name));
-        if self.incomplete {
+        // The search for a suggestion reads all names.
+        if self.incomplete || report.has_too_many_errors() {
             return known;
         }
         let Some(first) = unknown.first() else { return known };
@@ -87,7 +102,8 @@ impl Daemons {
             [name] => format!("unknown {kind} `{name}`"),
             _ => format!("unknown {kind}s {}", abbreviated(&unknown)),
         };
-        let series: Vec<&Name> = all.keys().filter(|name| without_digits(name).eq(without_digits(first))).collect();
+        let series: Vec<&Name> =
+            all.keys().filter(|name| without_digits(name).eq(without_digits(first))).sorted().collect();
         let help = if series.is_empty() {
             let otherwise =
                 format!("correct `{}`, or define each missing {kind} in the `daemons` section", names.written);
@@ -162,7 +178,7 @@ impl Daemons {
                 if other.name == daemon.name {
                     continue;
                 }
-                let position = self.endpoints.get(&endpoint.name).map(|(_, position)| *position);
+                let position = self.endpoints.get(&endpoint.name).map(|owner| owner.position);
                 let Some(position) = position.filter(|position| !report.has_diagnostic_at(*position)) else { continue };
                 let (host, port, _) = address;
                 let message = format!(
@@ -184,20 +200,20 @@ impl Daemons {
         }
     }
 
-    fn read_entry(&mut self, fields: &Fields<'_>, report: &Report) {
+    /// Appends the daemons of an entry to `all`.
+    fn read_entry(&mut self, fields: &Fields<'_>, all: &mut Vec<(Name, Daemon)>, report: &Report) {
         let names = fields.required_names("names");
         let hosts = fields.required_hosts();
         let endpoints = fields.require("endpoints").and_then(|node| list_of(node, "endpoints", report));
-        let environment = fields.get("environment");
-        let copied_bytes = environment.map_or(0, Node::bytes);
-        let environment = environment.zip(names.as_ref());
+        let environment = fields.get("environment").zip(names.as_ref());
         let environment =
             environment.and_then(|(node, names)| Environment::read(node, names, report)).unwrap_or_default();
         let template = Daemon::of(fields).unwrap_or_default();
         let workload = WorkloadEntry::read(fields, names.as_ref());
         let options = read_options(fields, report);
-        let copied_bytes =
-            DAEMON_BYTES + copied_bytes + options.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>();
+        let copied_bytes = DAEMON_BYTES
+            + environment.bytes_of_each()
+            + options.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>();
         let Some(names) = names.filter(|names| report.try_reserve(names.list.len(), copied_bytes, names.position))
         else {
             self.incomplete = true;
@@ -208,23 +224,24 @@ impl Daemons {
         let endpoints = endpoints.unwrap_or_default();
         let entries = EndpointReader { names: &names, hosts: hosts.as_ref(), report }.read_all(endpoints);
         self.incomplete |= entries.len() < endpoints.len();
+        let group = &Daemon::group_name(&names.written, &names.list);
         for entry in &entries {
-            self.claim_endpoints(entry, &names, report);
+            self.claim_endpoints(entry, &names, group, report);
         }
         let hosts = hosts.and_then(|hosts| host_per_name(&hosts, ("daemons", &names), report));
-        let group = &names.written;
         report.record_position(ClusterPart::Endpoints(group.clone()), fields.value_position("endpoints"));
         report.record_position(ClusterPart::Daemons(group.clone()), names.position);
-        self.positions.entry(group.clone()).or_insert(names.position);
+        self.positions.reserve(names.list.len());
+        all.reserve(names.list.len());
         let mut duplicates = Vec::new();
         for (index, name) in names.list.iter().enumerate() {
-            let vacant = match self.by_name.entry(name.clone()) {
-                Entry::Vacant(vacant) => vacant,
+            match self.positions.entry(name.clone()) {
+                Entry::Vacant(vacant) => _ = vacant.insert(names.position),
                 Entry::Occupied(first) => {
-                    duplicates.push((name.clone(), self.positions[&first.get().group]));
+                    duplicates.push((name.clone(), *first.get()));
                     continue;
                 }
-            };
+            }
             let mut endpoints = Vec::with_capacity(entries.iter().map(|entry| entry.per_daemon).sum());
             endpoints.extend(entries.iter().flat_map(|entry| entry.endpoints_of(index)));
             endpoints.sort_by(|a, b| a.name.cmp(&b.name));
@@ -239,19 +256,22 @@ impl Daemons {
                 options: options.clone(),
                 ..template.clone()
             };
-            vacant.insert(daemon);
+            all.push((name.clone(), daemon));
         }
         report_duplicates("daemon", &duplicates, names.position, report);
         self.workloads.extend(Some(workload).filter(WorkloadEntry::is_specified));
     }
 
-    fn claim_endpoints(&mut self, entry: &EndpointEntry, daemons: &Names, report: &Report) {
+    fn claim_endpoints(&mut self, entry: &EndpointEntry, daemons: &Names, group: &Name, report: &Report) {
         let mut duplicates = Vec::new();
+        self.endpoints.reserve(entry.names.len());
         for (daemon, names) in daemons.list.iter().zip(entry.names.chunks(entry.per_daemon)) {
             for name in names {
                 match self.endpoints.entry(name.clone()) {
-                    Entry::Occupied(first) => duplicates.push((name.clone(), first.get().1)),
-                    Entry::Vacant(vacant) => _ = vacant.insert((daemon.clone(), entry.position)),
+                    Entry::Occupied(first) => duplicates.push((name.clone(), first.get().position)),
+                    Entry::Vacant(vacant) => {
+                        vacant.insert(Owner { daemon: daemon.clone(), group: group.clone(), position: entry.position });
+                    }
                 }
             }
         }

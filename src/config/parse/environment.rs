@@ -7,7 +7,7 @@ use crate::config::yaml::field::{items_of, text_of};
 use crate::config::yaml::fields::Fields;
 use crate::config::yaml::names::Names;
 use crate::config::yaml::node::{Node, Value};
-use crate::util::spread::{Spread, spread};
+use crate::util::spread::{Spread, longest_value, spread};
 use crate::util::words::pluralize;
 
 #[derive(Default)]
@@ -42,6 +42,10 @@ impl Environment {
     }
 
     fn add(&mut self, name: &str, value: &str, position: Position, daemons: &Names, report: &Report) {
+        // Each item of a list is copied for its block of daemons, so the longest must fit before that.
+        if !report.try_reserve(daemons.list.len(), longest_value(value), position) {
+            return;
+        }
         match spread(value, daemons.list.len()) {
             Spread::Same => {
                 if value.contains(char::is_whitespace) {
@@ -69,6 +73,11 @@ impl Environment {
             }
             Spread::Uneven(count) => report_uneven_values(name, count, daemons.list.len(), position, report),
         }
+    }
+
+    /// Returns the memory that each daemon needs for its variables, except for the texts of the values.
+    pub(super) fn bytes_of_each(&self) -> usize {
+        self.same.keys().chain(self.each.keys()).map(|name| name.len() + 2 * size_of::<String>()).sum()
     }
 
     pub(super) fn of(&self, index: usize) -> BTreeMap<String, String> {

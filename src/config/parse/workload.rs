@@ -15,8 +15,8 @@ pub(super) struct WorkloadEntry {
     pub(super) drained: BTreeSet<Name>,
     /// Which of `weight` and `drained` the daemon entry has, with the positions of their values.
     keys: Vec<(&'static str, Position)>,
-    /// The daemons of the entry, as written.
-    written: Name,
+    /// The [`Daemon::group`] of the entry.
+    group: Name,
 }
 
 impl WorkloadEntry {
@@ -25,7 +25,7 @@ impl WorkloadEntry {
         WorkloadEntry {
             drained: names.and_then(|names| read_drained(fields, names)).unwrap_or_default(),
             keys: ["weight", "drained"].into_iter().filter_map(locate).collect(),
-            written: names.map_or_else(|| Name::from(""), |names| names.written.clone()),
+            group: names.map_or_default(|names| Daemon::group_name(&names.written, &names.list)),
         }
     }
 
@@ -66,14 +66,11 @@ pub(super) fn check(
     if workloads.is_empty() || report.has_errors() {
         return;
     }
-    let aggregators: BTreeSet<&Name> = groups.values().flat_map(|group| &group.aggregators).collect();
-    for workload in workloads {
-        let mut of_entry = daemons.values().filter(|daemon| daemon.group == workload.written);
-        if of_entry.any(|daemon| aggregators.contains(&daemon.name)) {
-            continue;
-        }
+    let aggregators = groups.values().flat_map(|group| &group.aggregators).filter_map(|name| daemons.get(name));
+    let with_aggregators: BTreeSet<&Name> = aggregators.map(|daemon| &daemon.group).collect();
+    for workload in workloads.iter().filter(|workload| !with_aggregators.contains(&workload.group)) {
         for (key, position) in &workload.keys {
-            let message = format!("`{key}` has no effect, because `{}` includes no aggregator", workload.written);
+            let message = format!("`{key}` has no effect, because `{}` includes no aggregator", workload.group);
             report.warning(*position, message, "remove the key, or move it to a daemon entry that defines aggregators");
         }
     }

@@ -261,6 +261,11 @@ impl Report {
         self.errors.get() > 0
     }
 
+    /// Returns whether further errors would be dropped.
+    pub(crate) fn has_too_many_errors(&self) -> bool {
+        self.errors.get() > MAX_DIAGNOSTICS
+    }
+
     /// Returns all diagnostics, in file order.
     pub(crate) fn into_diagnostics(self) -> Vec<Diagnostic> {
         for (position, message, help) in self.deferred.take() {

@@ -92,8 +92,17 @@ impl<'t> Cursor<'t> {
     /// Expands the hostlist in the child `segment`, or returns no names if it is missing. `bytes_each` is the size of
     /// the object that the caller builds per name, which counts toward the memory limit.
     pub(super) fn names(&self, segment: &str, bytes_each: usize) -> Result<Vec<Name>, LayoutError> {
-        let names = self.parse(segment, |text| self.expand(text, bytes_each))?.unwrap_or_default();
+        let Some(hostlist) = self.hostlist(segment) else { return Ok(Vec::new()) };
+        let names = self.expand(&hostlist, bytes_each).map_err(|message| self.at(segment).invalid(message))?;
         Ok(names.into_iter().map(Name::from).collect())
+    }
+
+    /// Returns the text that [`tree::WriteCursor::put_hostlist`] has written.
+    pub(super) fn hostlist(&self, segment: &str) -> Option<String> {
+        self.text(segment).or_else(|| {
+            let parts = self.at(&format!("{segment}{}", tree::PARTS_SUFFIX));
+            parts.exists().then(|| parts.children().filter_map(|(_, part)| part.leaf()).collect())
+        })
     }
 
     /// Expands the name of a group as a hostlist. The cursor must point to that group.

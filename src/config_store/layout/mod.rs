@@ -16,6 +16,9 @@
 //! inferred from the other keys (`daemons/<daemon>/group`, `plugins/<plugin>/instance`, …). A typical cluster thus has
 //! identical keys in both programs.
 //!
+//! A hostlist that is too long for etcd is divided over several values. If it names a group of samplers, the key of the
+//! group is no hostlist, and `samplers/<key>/group_parts` has the name.
+//!
 //! The layout of 2024 can also be read. It nests daemons one level deeper, below the hostlist that names them, and
 //! defines plugins inline in samplers and stores.
 

@@ -269,9 +269,9 @@ fn read_samplers(
 ) -> Result<BTreeMap<Name, SamplerGroup>, LayoutError> {
     let owners = daemon_names_by_endpoint(daemons);
     // Sort by name in natural order, which determines the keys that inline plugins get.
-    let cursors: BTreeMap<Name, Cursor<'_>> = section.named().collect();
+    let named = section.named().map(|(key, cursor)| (cursor.hostlist("group").map_or(key, Name::from), cursor));
     let mut groups = BTreeMap::new();
-    for (name, cursor) in cursors {
+    for (name, cursor) in BTreeMap::from_iter(named) {
         let mut members = match cursor.names("daemons", 0)? {
             members if members.is_empty() => cursor.members(&name)?,
             members => members,
@@ -282,14 +282,14 @@ fn read_samplers(
             return Err(cursor.invalid("a sampler group requires `daemons`"));
         }
         let advertise = cursor.at("advertise");
-        let entries: Vec<Cursor<'_>> = if advertise.at("names").exists() {
+        let entries: Vec<Cursor<'_>> = if advertise.hostlist("names").is_some() {
             vec![advertise]
         } else {
             advertise.children().map(|(_, entry)| entry).collect()
         };
         let mut advertisers = Vec::new();
         for entry in entries {
-            let names = entry.required("names")?;
+            let names = entry.hostlist("names").map_or_else(|| entry.required("names"), Ok)?;
             let advertising = match entry.names("daemons", 0)? {
                 advertising if advertising.is_empty() => advertising_daemons(&names, &members, &owners, daemons),
                 advertising => advertising,

@@ -9,8 +9,12 @@ use crate::config::model::{
     StoragePolicy, Updater,
 };
 use crate::config::yaml::record::{Form, Record};
-use crate::config_store::tree::{Tree, WriteCursor};
+use crate::config_store::tree::{MAX_HOSTLIST_BYTES, Tree, WriteCursor};
 use crate::util::{Name, boolean, hostlist};
+
+/// The section `advertisers` repeats the hostlist of a group in a key for each daemon. A group for which that would take
+/// more is only in `samplers`.
+const MAX_ADVERTISERS_BYTES: usize = 64 << 20;
 
 /// Converts a cluster to keys and values. Equal clusters give equal trees.
 pub fn write(cluster: &Cluster) -> Tree {
@@ -109,7 +113,7 @@ fn write_store(store: &StoragePolicy, group: &Name, cursor: &mut WriteCursor<'_>
 fn write_listener(listener: &ProducerListener, cursor: &mut WriteCursor<'_>) {
     cursor.put_record(listener, Form::EtcdInMicroseconds);
     if !listener.endpoints.is_empty() {
-        cursor.put("names", hostlist::fold(&listener.endpoints));
+        cursor.put_hostlist("names", &hostlist::fold(&listener.endpoints));
     }
     // A listener without any attributes still needs a key.
     if listener.endpoints.is_empty() && listener.entries(Form::Etcd).is_empty() {
@@ -119,27 +123,34 @@ fn write_listener(listener: &ProducerListener, cursor: &mut WriteCursor<'_>) {
 
 fn write_samplers(cluster: &Cluster, root: &mut WriteCursor<'_>) {
     let owners = daemon_names_by_endpoint(&cluster.daemons);
-    for (name, group) in &cluster.samplers {
+    for (position, (name, group)) in cluster.samplers.iter().enumerate() {
         let SamplerGroup { daemons, plugins, advertisers } = group;
-        if let [advertiser] = advertisers.as_slice() {
+        let is_key = name.len() <= MAX_HOSTLIST_BYTES;
+        if let [advertiser] = advertisers.as_slice()
+            && is_key
+            && name.len() * advertiser.daemons.len() <= MAX_ADVERTISERS_BYTES
+        {
             // The Python maestro reads this section, and supports only one advertiser per group.
             let mut section = root.at("advertisers");
             let mut cursor = section.at(name);
             write_advertiser(advertiser, &mut cursor);
             cursor.put_list("ad_list", &advertiser.daemons);
-        }
-        if is_all_in_advertisers(group, cluster.groups.get(name)) {
-            continue;
+            if is_all_in_advertisers(group, cluster.groups.get(name)) {
+                continue;
+            }
         }
         let mut section = root.at("samplers");
-        let mut cursor = section.at(name);
+        let mut cursor = section.at(&if is_key { name.to_string() } else { format!("entry {position}") });
+        if !is_key {
+            cursor.put_hostlist("group", name);
+        }
         let members = if expand_group_name(name) == *daemons { name.to_string() } else { hostlist::fold(daemons) };
-        cursor.put("daemons", members);
+        cursor.put_hostlist("daemons", &members);
         cursor.put_list("plugins", plugins);
         let write = |mut cursor: WriteCursor<'_>, advertiser: &Advertiser| {
             write_advertiser(advertiser, &mut cursor);
             if advertising_daemons(&advertiser.names, daemons, &owners, &cluster.daemons) != advertiser.daemons {
-                cursor.put("daemons", hostlist::fold(&advertiser.daemons));
+                cursor.put_hostlist("daemons", &hostlist::fold(&advertiser.daemons));
             }
         };
         match advertisers.as_slice() {
@@ -150,7 +161,7 @@ fn write_samplers(cluster: &Cluster, root: &mut WriteCursor<'_>) {
 }
 
 fn write_advertiser(advertiser: &Advertiser, cursor: &mut WriteCursor<'_>) {
-    cursor.put("names", &advertiser.names);
+    cursor.put_hostlist("names", &advertiser.names);
     cursor.put_record(advertiser, Form::Etcd);
     let Some(first) = advertiser.targets.first() else { return };
     if advertiser.targets.iter().all(|target| AdvertiserTarget { host: first.host.clone(), ..target.clone() } == *first)

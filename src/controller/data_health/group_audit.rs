@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 
 use self::schemas::Schemas;
 use self::unmatched::{OfferedSet, Supply};
+use crate::config::model::SharedIds;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::data_health::arrival_monitor::{ArrivedSets, surveyed_copies};
 use crate::controller::facts::finding::Finding;
@@ -38,14 +39,13 @@ pub(crate) struct GroupAudit {
 impl GroupAudit {
     pub(crate) fn on_configured(&mut self, state: &ClusterState) {
         let site = &state.site;
+        let ids = SharedIds::of(&site.cluster, &site.relations);
         let unidentified = site.cluster.groups.iter().map(|(name, group)| {
             // A decomposition may add the producer name, and only the aggregator can read its file.
             let policies = group.stores.values().filter(|policy| policy.decomposition.is_none());
             let mut samplers = NameSet::default();
             for policy in policies {
-                samplers.extend(
-                    site.cluster.samplers_with_ambiguous_component_id(&site.relations, name, policy).iter().cloned(),
-                );
+                samplers.extend(ids.ambiguous_in(name, policy).iter().cloned());
             }
             (name.clone(), samplers)
         });

@@ -122,6 +122,23 @@ impl StartupFiles {
         }
     }
 
+    /// Like [`StartupFiles::of`], but only for the file of one daemon. Unless that is placed, it depends on no other
+    /// daemon's producer, and these take most of the time.
+    pub fn of_daemon(cluster: &Arc<Cluster>, name: &Name) -> StartupFiles {
+        let mut advertisers = cluster.samplers.values().flat_map(|entry| &entry.advertisers);
+        let is_placed = cluster.groups.values().any(|group| group.aggregators.contains(name))
+            || advertisers.any(|advertiser| advertiser.daemons.contains(name));
+        if is_placed {
+            return StartupFiles::of(cluster);
+        }
+        let mut needed = Cluster::clone(cluster);
+        for group in needed.groups.values_mut() {
+            let own = group.producers.values().filter(|producer| producer.daemon == *name);
+            group.producers = own.map(|producer| (producer.name.clone(), producer.clone())).collect();
+        }
+        StartupFiles::of(&Arc::new(needed))
+    }
+
     /// Selects the LDMS version that the files are written for.
     pub fn for_version(self, version: Numbering) -> StartupFiles {
         StartupFiles { version, ..self }
@@ -187,7 +204,7 @@ impl StartupFiles {
         let none = BTreeSet::new();
 
         check_words(name, Verb::Env, &daemon.environment)?;
-        self.check_plugin_options(name, &config)?;
+        self.check_plugin_options(name)?;
         for domain in config.auth_domains.values() {
             check_words(name, Verb::AuthAdd, &domain.options)?;
         }
@@ -242,8 +259,11 @@ impl StartupFiles {
 
     /// Checks that each word of the plugins' options is an option of its own. A value may continue with further
     /// `key=value` words, but a word without `=` would be cut off from its value.
-    fn check_plugin_options(&self, name: &Name, config: &DaemonConfig) -> Result<(), StartupError> {
-        let loaded = self.site.cluster.plugins.values().filter(|plugin| config.plugins.contains_key(&plugin.instance));
+    fn check_plugin_options(&self, name: &Name) -> Result<(), StartupError> {
+        let IndexedCluster { cluster, relations, .. } = &self.site;
+        let policies = self.site.group_of(name).into_iter().flat_map(|group| group.stores.values());
+        let stores = policies.filter_map(|policy| cluster.plugins.get(&policy.plugin));
+        let loaded = relations.plugins_of(cluster, name).chain(stores);
         let mappings = loaded.flat_map(|plugin| &plugin.config).filter_map(|config| match config {
             PluginConfig::Attributes(attributes) => Some(attributes),
             PluginConfig::Line(_) => None,

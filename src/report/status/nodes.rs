@@ -1,7 +1,7 @@
 //! Lists the samplers of a cluster, each with its state, its aggregator, the age of its newest sample and the data that
 //! is not stored.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,7 @@ use super::affecting::{beyond_unmanaged, on_the_way};
 use super::exempted::terms;
 use super::{DaemonState, Status, Uncollected};
 use crate::config::model::{
-    Cluster, Daemon, Exemption, Relations, Routes, UnknownNames, find_daemons, parse_share_name,
+    Cluster, Daemon, Exemption, Relations, Routes, StoredSchemas, UnknownNames, find_daemons, parse_share_name,
 };
 use crate::report::catalog::meaning::Alarm;
 use crate::report::catalog::plugins::NoPlugins;
@@ -183,7 +183,8 @@ pub fn nodes(
     };
     let routes = Routes::of(cluster, relations);
     let states = producer_states(status);
-    let mut unstored: HashMap<&Name, Vec<&str>> = HashMap::new();
+    let stored = StoredSchemas::of(cluster, relations, |_| true);
+    let mut unstored: BTreeMap<&Name, Vec<&str>> = BTreeMap::new();
     // Daemons with the same aggregator and the same plugins meet the same obstacles.
     let mut obstacles = HashMap::new();
     let without_plugins = status.findings.iter().find(|condition| condition.code == NoPlugins::CODE);
@@ -199,9 +200,9 @@ pub fn nodes(
             reported.fold(ProducerState::default(), |all, one| all.merge(*one));
         let mut not_stored: Vec<String> = Vec::new();
         for group in relations.sampler_groups_of(name) {
-            let schemas = unstored.entry(group).or_insert_with(|| {
-                cluster.samplers.get(group).map_or_default(|samplers| samplers.unstored(cluster, relations, |_| true))
-            });
+            let schemas = unstored
+                .entry(group)
+                .or_insert_with(|| cluster.samplers.get(group).map_or_default(|samplers| stored.missing_for(samplers)));
             not_stored.extend(schemas.iter().map(ToString::to_string));
         }
         // The assessment has only one condition for each sampler.

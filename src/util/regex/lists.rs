@@ -14,6 +14,12 @@ pub(crate) fn anchored(expressions: &[String]) -> String {
     }
 }
 
+/// Returns all names that an expression matches, if it only lists them.
+pub(super) fn listed_names(expression: &str) -> Option<Vec<String>> {
+    let names = names_in(expression);
+    (!names.is_empty() && alternation(names.iter().map(String::as_str)) == expression).then_some(names)
+}
+
 /// Returns the names that an expression from [`alternation`] matches, or no names for any other expression.
 pub(crate) fn names_in(expression: &str) -> Vec<String> {
     let Some(inner) = expression.strip_circumfix('^', '$') else { return Vec::new() };

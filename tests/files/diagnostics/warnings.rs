@@ -121,6 +121,28 @@ fn unstored_garbled_or_duplicated_data() {
 }
 
 #[test]
+fn two_stores_are_reported_only_if_they_write_the_same_rows_to_the_same_place() {
+    for (plugin, rest, is_doubled) in [
+        ("csv", "schema: meminfo, container: c", true),
+        ("csv", "regex: 'mem.*', decomposition: /d.json, container: c", false),
+        ("{ name: store_csv, config: [ 'path=/data/${STORE} buffer=0' ] }", "schema: meminfo, container: c", true),
+        ("{ name: store_csv, config: [ 'path=/other/${STORE}' ] }", "schema: meminfo, container: c", false),
+        ("csv", "schema: meminfo, container: other", false),
+        ("csv", "schema: vmstat, container: c", false),
+    ] {
+        let found = diagnostics_of(&format!("{CLUSTER}  t: {{ daemons: *aggs, plugin: {plugin}, {rest} }}\n"));
+        assert_eq!(found.iter().any(|each| each.message.contains("`s` and `t`")), is_doubled, "{plugin} {rest}");
+    }
+    let decomposed = CLUSTER.replace("container: c", "container: c, decomposition: /d.json");
+    for (name, regex, is_doubled) in [("a", "mem.*", true), ("t", "mem.*", true), ("t", "vm.*", false)] {
+        let other =
+            format!("{{ daemons: *aggs, plugin: csv, regex: '{regex}', container: c, decomposition: /d.json }}");
+        let found = diagnostics_of(&format!("{decomposed}  {name}: {other}\n"));
+        assert_eq!(found.iter().any(|each| each.message.contains("stored twice")), is_doubled, "{name} {regex}");
+    }
+}
+
+#[test]
 fn data_stored_at_two_levels() {
     let text = CLUSTER
         .replace(

@@ -1,6 +1,6 @@
 //! Notes the groups with more metric sets than the manual's sizing rule allows.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::config::model::{AggregatorGroup, Cluster, Relations, Routes, Ticks, Updater, UpdaterMode};
@@ -62,7 +62,8 @@ fn highest_rate(cluster: &Cluster, relations: &Relations, group: &Name) -> f64 {
         let intervals = plugins.filter_map(|plugin| fastest.or_else(|| plugin.interval.as_ref()?.duration()));
         intervals.map(|interval| interval.as_secs_f64().recip()).sum()
     };
-    let mut by_entries: HashMap<&[Name], f64> = HashMap::new();
+    // The name of an entry is its hostlist, which can be too long to hash for each daemon.
+    let mut by_entries: BTreeMap<&[Name], f64> = BTreeMap::new();
     let daemons = relations.all_upstream_daemons(cluster, group);
     daemons
         .map(|daemon| *by_entries.entry(relations.sampler_groups_of(daemon)).or_insert_with(|| rate_of(daemon)))

@@ -101,18 +101,21 @@ pub(super) fn has_only_default_set_names(cluster: &Cluster) -> bool {
     let is_unnamed = |config: &PluginConfig| {
         matches!(config, PluginConfig::Attributes(_)) && config.values_of("instance").is_empty()
     };
-    sampler_plugins(cluster).all(|(_, plugin)| plugin.has_known_schema() && plugin.config.iter().all(is_unnamed))
+    let keys = cluster.samplers.values().flat_map(|entry| &entry.plugins);
+    keys.filter_map(|key| cluster.plugins.get(key))
+        .all(|plugin| plugin.has_known_schema() && plugin.config.iter().all(is_unnamed))
 }
 
-/// Returns the default names of all metric sets. `suffix` selects the part after the daemon's name.
-pub(super) fn default_set_names(cluster: &Cluster, suffix: fn(&Plugin) -> &str) -> impl Iterator<Item = String> {
-    sampler_plugins(cluster)
-        .flat_map(move |(daemons, plugin)| daemons.iter().map(move |daemon| format!("{daemon}/{}", suffix(plugin))))
-}
-
-/// Returns each plugin of each `samplers` entry, with the daemons of the entry.
-fn sampler_plugins(cluster: &Cluster) -> impl Iterator<Item = (&[Name], &Plugin)> {
-    cluster.samplers.values().flat_map(|group| {
-        group.plugins.iter().filter_map(|key| Some((group.daemons.as_slice(), cluster.plugins.get(key)?)))
+/// Returns the default names of the metric sets of some samplers. `suffix` selects the part after the daemon's name.
+pub(super) fn default_set_names<'c>(
+    cluster: &'c Cluster,
+    relations: &'c Relations,
+    daemons: impl Iterator<Item = &'c Name>,
+    suffix: fn(&Plugin) -> &str,
+) -> impl Iterator<Item = String> {
+    daemons.flat_map(move |daemon| {
+        let entries = relations.sampler_groups_of(daemon).iter().filter_map(|entry| cluster.samplers.get(entry));
+        let plugins = entries.flat_map(|entry| &entry.plugins).filter_map(|key| cluster.plugins.get(key));
+        plugins.map(move |plugin| format!("{daemon}/{}", suffix(plugin)))
     })
 }

@@ -15,6 +15,7 @@ mod placement;
 mod reconnect;
 mod set_names;
 pub(super) mod spelling;
+mod stored_twice;
 mod stores;
 mod streams;
 mod unpulled;

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::data::SampledData;
-use crate::config::model::{AggregatorGroup, Cluster, Daemon, Plugin, Relations, StoragePolicy};
+use super::stored_twice::OtherPolicies;
+use crate::config::model::{AggregatorGroup, Cluster, Daemon, Plugin, Relations, SharedIds, StoragePolicy};
 use crate::config::yaml::diagnostic::{Report, nearest};
 use crate::config::yaml::places::ClusterPart;
 use crate::ldmsd::decomposition::SIMPLEST_FILE;
@@ -13,16 +14,20 @@ use crate::util::HasVariable;
 use crate::util::address::is_loopback;
 use crate::util::input::{SizeLimit, read_text};
 use crate::util::regex::matches_any;
-use crate::util::{Name, hostlist};
+use crate::util::{Name, NameSet, hostlist};
 
 /// Common mount points of shared file systems.
 const SHARED_MOUNT_POINTS: [&str; 8] = ["/beegfs", "/gpfs", "/home", "/lustre", "/net", "/nfs", "/scratch", "/shared"];
 
 pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData, report: &Report) {
-    for (group_name, group) in &cluster.groups {
+    let ids = SharedIds::of(cluster, relations);
+    for (group_name, group) in cluster.groups.iter().filter(|(_, group)| !group.stores.is_empty()) {
+        let others = &OtherPolicies::of(cluster, relations, group_name);
         for policy in group.stores.values() {
             let Some(plugin) = cluster.plugins.get(&policy.plugin) else { continue };
-            PolicyCheck { cluster, relations, data, report, group_name, group, policy, plugin }.run();
+            let ambiguous = ids.ambiguous_in(group_name, policy);
+            PolicyCheck { cluster, relations, data, ambiguous, others, report, group_name, group, policy, plugin }
+                .run();
         }
     }
 }
@@ -32,6 +37,9 @@ struct PolicyCheck<'a> {
     cluster: &'a Cluster,
     relations: &'a Relations,
     data: &'a SampledData,
+    /// The samplers that the rows would not identify.
+    ambiguous: NameSet,
+    others: &'a OtherPolicies<'a>,
     report: &'a Report,
     group_name: &'a Name,
     group: &'a AggregatorGroup,
@@ -100,8 +108,13 @@ impl PolicyCheck<'_> {
         let has_advertisers =
             !group.listeners.is_empty() || relations.daemons_advertising_to(self.group_name).next().is_some();
         let names = || group.producers.values().flat_map(|producer| [&producer.name, &producer.daemon]);
+        let is_name = |name: Name| {
+            group.producers.contains_key(&name)
+                || relations.collected_by(&name).iter().any(|(collecting, _)| collecting == self.group_name)
+        };
         if policy.producers.is_empty()
             || has_advertisers
+            || policy.producers.iter().any(|text| is_name(text.as_str().into()))
             || policy.producers.iter().any(|regex| matches_any(regex, names()))
         {
             return;
@@ -179,26 +192,11 @@ impl PolicyCheck<'_> {
     /// Warns if an earlier policy of the group writes the same rows to the same place.
     fn check_same_container(&self) {
         let policy = self.policy;
-        let has_same_destination = |other: &StoragePolicy| {
-            let plugin = self.cluster.plugins.get(&other.plugin);
-            other.container == policy.container
-                && plugin.is_some_and(|plugin| {
-                    let is_same_directory =
-                        plugin.data_path().is_some() && plugin.data_path() == self.plugin.data_path();
-                    plugin.plugin == self.plugin.plugin && (is_same_directory || plugin.config == self.plugin.config)
-                })
-        };
-        let has_same_rows = |other: &StoragePolicy| {
-            let has_common_producers =
-                other.producers == policy.producers || other.producers.is_empty() || policy.producers.is_empty();
-            has_common_producers && other.decomposition == policy.decomposition && have_common_schema(policy, other)
-        };
-        let mut earlier = self.group.stores.values().take_while(|other| other.name != policy.name);
-        if let Some(other) = earlier.find(|other| has_same_destination(other) && has_same_rows(other)) {
+        if let Some(other) = self.others.with_same_container(policy, self.plugin) {
             self.warn(
                 format!(
-                    "stores `{}` and `{}` write the same schema to the same container, so rows are stored twice",
-                    other.name, policy.name
+                    "stores `{other}` and `{}` write the same schema to the same container, so rows are stored twice",
+                    policy.name
                 ),
                 "remove one of the two stores, or give it another `container`",
             );
@@ -206,7 +204,7 @@ impl PolicyCheck<'_> {
     }
 
     fn check_row_identity(&self) {
-        let samplers = self.cluster.samplers_with_ambiguous_component_id(self.relations, self.group_name, self.policy);
+        let samplers = &self.ambiguous;
         if samplers.is_empty() {
             return;
         }
@@ -304,11 +302,7 @@ impl PolicyCheck<'_> {
             let message = format!("no sampler plugin is known to produce schema `{schema}`");
             self.report.note_at(&self.part(), message, format!("did you mean `{close}`?"));
         }
-        let stores_schema = |other: &&StoragePolicy| other.schema.as_deref() == Some(schema);
-        let mut upstream = self.relations.all_upstream_groups(self.group_name).into_iter();
-        let first =
-            upstream.find_map(|name| Some((name, self.cluster.groups.get(name)?.stores.values().find(stores_schema)?)));
-        if let Some((group, other)) = first {
+        if let Some((group, other)) = self.others.upstream_with(schema) {
             self.warn(
                 format!(
                     "schema `{schema}` is stored twice, by this store and by store `{}` of upstream group `{group}`",
@@ -333,12 +327,4 @@ fn has_node_name_column(decomposition: &str) -> Option<bool> {
 /// Returns the host of a daemon, with one name for all loopback addresses.
 fn machine_of(daemon: &Daemon) -> &str {
     if is_loopback(&format!("{}:1", daemon.host)) { "localhost" } else { &daemon.host }
-}
-
-fn have_common_schema(left: &StoragePolicy, right: &StoragePolicy) -> bool {
-    match (&left.schema, &left.regex, &right.schema, &right.regex) {
-        (Some(left), _, Some(right), _) | (_, Some(left), _, Some(right)) => left == right,
-        (Some(schema), _, _, Some(regex)) | (_, Some(regex), Some(schema), _) => matches_any(regex, [schema]),
-        _ => false,
-    }
 }

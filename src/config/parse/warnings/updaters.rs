@@ -1,5 +1,7 @@
 //! Warns about updaters that match no producer or no metric set, or that wait for a push in vain.
 
+use std::cell::LazyCell;
+
 use super::data::{SampledData, default_set_names, has_only_default_set_names};
 use crate::config::model::{AggregatorGroup, Cluster, MatchField, Pushing, Relations, Updater};
 use crate::config::yaml::diagnostic::Report;
@@ -11,12 +13,14 @@ use crate::util::regex::matches_any;
 pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData, report: &Report) -> bool {
     let mut has_warned = false;
     let knows_set_names = data.is_complete && has_only_default_set_names(cluster);
+    let all = cluster.samplers.values().flat_map(|entry| &entry.daemons);
     for (name, group) in &cluster.groups {
         // Advertised producers are named after their hosts, and the file need not list their daemons.
         let listens = !group.listeners.is_empty();
         if listens && relations.daemons_advertising_to(name).next().is_none() {
             continue;
         }
+        let likely = LazyCell::new(|| Vec::from_iter(relations.all_upstream_daemons(cluster, name)));
         for updater in &group.updaters {
             if !listens {
                 has_warned |= check_producers(group, updater, report);
@@ -26,9 +30,9 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData
             let by_instance: Vec<&str> = matches(MatchField::Instance).collect();
             let finds_schema = by_schema.iter().any(|regex| !data.is_complete || matches_any(regex, &data.schemas));
             let finds_set = |suffix| {
-                by_instance
-                    .iter()
-                    .any(|regex| !knows_set_names || matches_any(regex, default_set_names(cluster, suffix)))
+                // The sets that reach the group come first, so that the search ends early.
+                let names = || default_set_names(cluster, relations, likely.iter().copied().chain(all.clone()), suffix);
+                by_instance.iter().any(|regex| !knows_set_names || matches_any(regex, names()))
             };
             if updater.sets.is_empty() || finds_schema || finds_set(|plugin| &plugin.instance) {
                 continue;
@@ -37,7 +41,9 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData
                 Some(regex) => data.unknown_schema_help(regex),
                 None => format!(
                     "match the names of the metric sets, such as `{}`",
-                    default_set_names(cluster, |plugin| &plugin.instance).next().unwrap_or_default()
+                    default_set_names(cluster, relations, all.clone(), |plugin| &plugin.instance)
+                        .next()
+                        .unwrap_or_default()
                 ),
             };
             // LDMS 4.4 names the sets after the library of their plugin.
@@ -75,7 +81,8 @@ pub(super) fn check_push(cluster: &Cluster, relations: &Relations, report: &Repo
 
 fn check_producers(group: &AggregatorGroup, updater: &Updater, report: &Report) -> bool {
     let names = || group.producers.keys();
-    if group.producers.is_empty() || updater.producers.iter().any(|regex| matches_any(regex, names())) {
+    let matches = |text: &String| group.producers.contains_key(&text.as_str().into()) || matches_any(text, names());
+    if group.producers.is_empty() || updater.producers.iter().any(matches) {
         return false;
     }
     let help =

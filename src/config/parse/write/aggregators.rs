@@ -7,17 +7,18 @@ use std::collections::{BTreeMap, VecDeque};
 
 use serde_yaml::Value;
 
-use super::{plugins, samplers};
+use super::plugins;
+use super::samplers::{self, Endpoints};
 use crate::config::model::{AggregatorGroup, Cluster, Producer, ProducerListener, Updater};
 use crate::config::yaml::record::{Form, Record};
 use crate::config::yaml::text::{Map, folded, mapping, names, scalar};
 use crate::util::Name;
 
-pub(super) fn section(cluster: &Cluster, entries: &[Entry<'_>]) -> Vec<Value> {
-    entries.iter().map(|entry| write_entry(cluster, entry)).collect()
+pub(super) fn section(cluster: &Cluster, entries: &[Entry<'_>], endpoints: &Endpoints<'_>) -> Vec<Value> {
+    entries.iter().map(|entry| write_entry(cluster, entry, endpoints)).collect()
 }
 
-fn write_entry(cluster: &Cluster, entry: &Entry<'_>) -> Value {
+fn write_entry(cluster: &Cluster, entry: &Entry<'_>, endpoints: &Endpoints<'_>) -> Value {
     let Entry { name, group, is_first, peers, listeners } = entry;
     let mut map = Map::default();
     map.put("daemons", names(name));
@@ -30,7 +31,8 @@ fn write_entry(cluster: &Cluster, entry: &Entry<'_>) -> Value {
             group.subscriptions.iter().map(|subscription| mapping(subscription.entries(Form::Yaml))),
         );
         map.put_list("plugins", group.plugins.iter().map(|key| plugins::usage(key, &cluster.plugins)));
-        map.put_list("advertise", samplers::advertised_by_aggregators(cluster, name).unwrap_or_default());
+        let advertisers = samplers::advertised_by_aggregators(cluster, name).unwrap_or_default();
+        map.put_list("advertise", samplers::advertise(name, advertisers, endpoints));
     }
     map.into()
 }

@@ -18,10 +18,11 @@ use text::Map;
 /// Returns the cluster as YAML. Secrets are not redacted.
 pub fn write(cluster: &Cluster) -> String {
     let entries = aggregators::entries(&cluster.groups);
+    let endpoints = samplers::Endpoints::of(cluster);
     let mut document = Map::default();
     document.put("daemons", daemons::section(cluster, &entries));
-    document.put_list("aggregators", aggregators::section(cluster, &entries));
-    document.put_list("samplers", samplers::section(cluster));
+    document.put_list("aggregators", aggregators::section(cluster, &entries, &endpoints));
+    document.put_list("samplers", samplers::section(cluster, &endpoints));
     document.put_map("plugins", plugins::section(&cluster.plugins));
     document.put_map("stores", stores::section(cluster));
     text::print(document)

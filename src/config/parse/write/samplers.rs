@@ -11,32 +11,28 @@ use crate::config::yaml::text::{Map, folded, names};
 use crate::util::Name;
 
 /// Writes the `samplers` section. Omits aggregators that only advertise themselves, which appear under `aggregators`.
-pub(super) fn section(cluster: &Cluster) -> Vec<Value> {
+pub(super) fn section(cluster: &Cluster, endpoints: &Endpoints<'_>) -> Vec<Value> {
     let samplers = cluster.samplers.iter().filter(|(name, _)| advertised_by_aggregators(cluster, name).is_none());
-    samplers.map(|(name, group)| entry(cluster, name, group)).collect()
+    samplers.map(|(name, group)| entry(cluster, name, group, endpoints)).collect()
 }
 
-/// Returns the `advertise` items of an aggregator group, or `None` if the `aggregators` section has none to write.
-pub(super) fn advertised_by_aggregators(cluster: &Cluster, group: &Name) -> Option<Vec<Value>> {
+/// Returns the advertisers of an aggregator group, or `None` if the `aggregators` section has none to write.
+pub(super) fn advertised_by_aggregators<'c>(cluster: &'c Cluster, group: &Name) -> Option<&'c [Advertiser]> {
     let SamplerGroup { plugins, advertisers, .. } = cluster.samplers.get(group)?;
     let belongs_to_aggregators = plugins.is_empty() && cluster.groups.contains_key(group);
-    belongs_to_aggregators.then(|| advertise(cluster, group, advertisers))
+    belongs_to_aggregators.then_some(advertisers)
 }
 
-fn entry(cluster: &Cluster, name: &Name, group: &SamplerGroup) -> Value {
+fn entry(cluster: &Cluster, name: &Name, group: &SamplerGroup, endpoints: &Endpoints<'_>) -> Value {
     let mut map = Map::default();
     map.put("daemons", names(name));
-    map.put_list("advertise", advertise(cluster, name, &group.advertisers));
+    map.put_list("advertise", advertise(name, &group.advertisers, endpoints));
     map.put_list("plugins", group.plugins.iter().map(|key| plugins::usage(key, &cluster.plugins)));
     map.into()
 }
 
-fn advertise(cluster: &Cluster, group: &Name, advertisers: &[Advertiser]) -> Vec<Value> {
-    if advertisers.is_empty() {
-        return Vec::new();
-    }
-    let endpoints = Endpoints::of(cluster);
-    advertisers.iter().map(|advertiser| advertisement(advertiser, group, &endpoints)).collect()
+pub(super) fn advertise(group: &Name, advertisers: &[Advertiser], endpoints: &Endpoints<'_>) -> Vec<Value> {
+    advertisers.iter().map(|advertiser| advertisement(advertiser, group, endpoints)).collect()
 }
 
 fn advertisement(advertiser: &Advertiser, group: &Name, endpoints: &Endpoints<'_>) -> Value {
@@ -59,10 +55,10 @@ fn advertisement(advertiser: &Advertiser, group: &Name, endpoints: &Endpoints<'_
 }
 
 /// The endpoint names of the cluster, by host, port, transport and authentication.
-struct Endpoints<'c>(BTreeMap<(&'c str, u16, &'c str, &'c AuthDomain), &'c Name>);
+pub(super) struct Endpoints<'c>(BTreeMap<(&'c str, u16, &'c str, &'c AuthDomain), &'c Name>);
 
 impl<'c> Endpoints<'c> {
-    fn of(cluster: &'c Cluster) -> Endpoints<'c> {
+    pub(super) fn of(cluster: &'c Cluster) -> Endpoints<'c> {
         let daemons = cluster.daemons.values();
         let endpoints = daemons.flat_map(|daemon| daemon.endpoints.iter().map(move |endpoint| (daemon, endpoint)));
         let address = |(daemon, endpoint): (&'c Daemon, &'c Endpoint)| {
