@@ -1,9 +1,10 @@
 //! Groups the gaps of many nodes into incidents: gaps with one cause, which begin and end at about the same time.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
+use foldhash::HashMap;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
@@ -102,7 +103,7 @@ impl Draft<'_> {
 pub(super) fn find<'r>(index: &Index, nodes: impl Iterator<Item = (&'r Name, &'r [Span<'r>])>) -> Vec<Draft<'r>> {
     let tolerance_ms = MIN_TOLERANCE_MS.max(index.resolution_ms.unwrap_or(0).saturating_mul(2));
     let mut gaps: BTreeMap<Cause<'r>, Vec<NodeGap<'r>>> = BTreeMap::new();
-    let mut listed: HashMap<&Range<u64>, u64> = HashMap::new();
+    let mut listed: HashMap<&Range<u64>, u64> = HashMap::default();
     for (node, spans) in nodes {
         for time in index.listed.get(node).into_iter().flat_map(|times| times.iter()) {
             *listed.entry(time).or_default() += 1;

@@ -1,9 +1,11 @@
 //! The part of the record that concerns a period, indexed by node.
 
 use std::cell::LazyCell;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::ops::Range;
 
+use foldhash::HashMap;
 use itertools::Itertools;
 use rangemap::RangeSet;
 
@@ -27,9 +29,11 @@ pub struct Index {
     pub(super) listed: HashMap<Name, RangeSet<u64>>,
     /// The hostlists of all lists, also of those outside the period.
     lists: BTreeSet<String>,
-    /// Each kind of gap with its times, in the order of precedence.
-    gaps: Vec<(GapKind, RangeSet<u64>)>,
-    /// The indexes of each node's `gaps`, ascending.
+    /// In the order of precedence.
+    kinds: Vec<GapKind>,
+    /// The times that some nodes have in common, each with the position of its kind in `kinds`.
+    gaps: Vec<(usize, Vec<Range<u64>>)>,
+    /// The positions of each node's `gaps`.
     gaps_of: HashMap<Name, Vec<usize>>,
 }
 
@@ -45,7 +49,7 @@ impl Index {
         let mut index = Index { begin_ms: begin_ms(pages).filter(|ms| *ms > period.start), ..Index::default() };
         let mut lists: BTreeMap<u64, Vec<String>> = BTreeMap::new();
         // A lasting gap has an entry in each hour, and its hostlist is expanded only once.
-        let mut gaps: HashMap<(GapKind, String), RangeSet<u64>> = HashMap::new();
+        let mut gaps: HashMap<GapKind, HashMap<String, Vec<Range<u64>>>> = HashMap::default();
         let within = |from_ms: u64, until_ms: u64| {
             Some(from_ms.max(period.start)..until_ms.min(period.end)).filter(|part| !part.is_empty())
         };
@@ -58,7 +62,7 @@ impl Index {
                 }
                 Entry::Gap { from_ms, until_ms, kind, nodes } => {
                     let Some(part) = within(from_ms, until_ms) else { continue };
-                    gaps.entry((with_one_code_for_drains(kind), nodes)).or_default().insert(part);
+                    gaps.entry(with_one_code_for_drains(kind)).or_default().entry(nodes).or_default().push(part);
                 }
                 Entry::Listed { at_ms, nodes } => lists.entry(at_ms).or_default().push(nodes),
                 Entry::Uncounted { at_ms } => index.uncounted += usize::from(period.contains(&at_ms)),
@@ -80,9 +84,14 @@ impl Index {
             let is_own = lack.code.meaning().affects == Affects::Sampler;
             (lack.extent, drain.is_none(), !is_own, lack.code.clone(), drain.clone())
         };
-        for ((kind, nodes), times) in gaps.into_iter().sorted_by_cached_key(|((kind, _), _)| precedence(kind)) {
-            expand(&nodes).into_iter().for_each(|node| index.gaps_of.entry(node).or_default().push(index.gaps.len()));
-            index.gaps.push((kind, times));
+        for (kind, lists) in gaps.into_iter().sorted_by_cached_key(|(kind, _)| precedence(kind)) {
+            for (nodes, times) in lists {
+                expand(&nodes)
+                    .into_iter()
+                    .for_each(|node| index.gaps_of.entry(node).or_default().push(index.gaps.len()));
+                index.gaps.push((index.kinds.len(), joined(times)));
+            }
+            index.kinds.push(kind);
         }
         index
     }
@@ -136,18 +145,46 @@ impl Index {
 
     /// Returns the gaps of a node while it was listed, the earliest first. Each moment counts once.
     pub(super) fn spans_of(&self, node: &Name) -> Vec<Span<'_>> {
-        let Some(gaps) = self.gaps_of.get(node) else { return Vec::new() };
-        let mut left = self.listed.get(node).cloned().unwrap_or_default();
+        let Some((gaps, listed)) = self.gaps_of.get(node).zip(self.listed.get(node)) else { return Vec::new() };
+        let gaps = gaps.iter().map(|position| &self.gaps[*position]);
+        let times = gaps.flat_map(|(kind, times)| times.iter().map(|time| (time.clone(), *kind)));
         let mut spans = Vec::new();
-        for (kind, times) in gaps.iter().map(|index| &self.gaps[*index]) {
-            for time in times.iter() {
-                let parts = left.overlapping(time).map(|other| time.start.max(other.start)..time.end.min(other.end));
-                spans.extend(parts.map(|time| Span { time, kind }));
-                left.remove(time.clone());
-            }
+        for (time, kind) in by_precedence(times.collect()) {
+            let parts = listed.overlapping(&time).map(|other| time.start.max(other.start)..time.end.min(other.end));
+            spans.extend(parts.map(|time| Span { time, kind: &self.kinds[kind] }));
         }
-        spans.sort_unstable_by_key(|span| span.time.start);
         spans
+    }
+}
+
+/// Joins the times that overlap or touch.
+fn joined(mut times: Vec<Range<u64>>) -> Vec<Range<u64>> {
+    times.sort_unstable_by_key(|time| time.start);
+    let join = |one: Range<u64>, next: Range<u64>| {
+        if next.start <= one.end { Ok(one.start..one.end.max(next.end)) } else { Err((one, next)) }
+    };
+    times.into_iter().coalesce(join).collect()
+}
+
+/// Gives each moment to the lowest kind that has it. The earliest time comes first.
+fn by_precedence(mut gaps: Vec<(Range<u64>, usize)>) -> Vec<(Range<u64>, usize)> {
+    gaps.sort_unstable_by_key(|(time, _)| Reverse(time.start));
+    let (mut result, mut begun, mut now) = (Vec::with_capacity(gaps.len()), BinaryHeap::new(), 0);
+    loop {
+        while let Some((time, kind)) = gaps.pop_if(|(time, _)| time.start <= now) {
+            begun.push(Reverse((kind, time.end)));
+        }
+        let next_start = gaps.last().map(|(time, _)| time.start);
+        match (begun.peek().copied(), next_start) {
+            (Some(Reverse((_, end))), _) if end <= now => _ = begun.pop(),
+            (Some(Reverse((kind, end))), _) => {
+                let until = end.min(next_start.unwrap_or(end));
+                result.push((now..until, kind));
+                now = until;
+            }
+            (None, Some(start)) => now = start,
+            (None, None) => return result,
+        }
     }
 }
 
@@ -179,4 +216,21 @@ fn entries_of_samplers(cluster: &Cluster, relations: &Relations) -> Vec<(String,
 
 fn expand(nodes: &str) -> Vec<Name> {
     Hostlist::parse(nodes).map_or_default(|list| list.expand_as())
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn each_moment_goes_once_to_the_lowest_kind(gaps in prop::collection::vec((0..20u64, 1..9u64, 0..3usize), 0..8)) {
+            let gaps = gaps.into_iter().map(|(start, length, kind)| (start..start + length, kind)).collect_vec();
+            let lowest = |at| gaps.iter().filter(|(time, _)| time.contains(&at)).map(|(_, kind)| (at, *kind)).min();
+            let found = by_precedence(gaps.clone()).into_iter().flat_map(|(time, kind)| time.map(move |at| (at, kind)));
+            prop_assert_eq!(found.collect_vec(), (0..30).filter_map(lowest).collect_vec());
+        }
+    }
 }

@@ -1,8 +1,8 @@
 //! Adds up the time of some nodes, for a whole period or for equal parts of it.
 
-use std::collections::HashMap;
 use std::ops::Range;
 
+use foldhash::HashMap;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
@@ -84,7 +84,7 @@ pub(super) fn tally<'s>(
 ) -> Vec<Sums> {
     let mut sums = vec![Sums::default(); parts.count];
     let usual = without_gaps(index);
-    let mut listed: HashMap<&Range<u64>, u64> = HashMap::new();
+    let mut listed: HashMap<&Range<u64>, u64> = HashMap::default();
     for time in nodes.iter().filter_map(|node| index.listed.get(node)).flat_map(|times| times.iter()) {
         *listed.entry(time).or_default() += 1;
     }
