@@ -53,7 +53,9 @@ export function drawGrid(ranges) {
  */
 export function selectSquares(names) {
   const selected = new Set(names);
-  for (const square of part(document, "#glance .squares").children) {
+  const squares = part(document, "#glance .squares");
+  // Each refresh calls this, and usually nothing is searched for.
+  for (const square of selected.size ? squares.children : squares.querySelectorAll(".selected")) {
     square.classList.toggle("selected", selected.has(square.dataset.name));
   }
 }

@@ -77,6 +77,11 @@ fn cause_of<'r>(Span { kind, .. }: &Span<'r>) -> Cause<'r> {
 }
 
 impl Draft<'_> {
+    /// Returns a key that sorts the largest incident first.
+    pub(super) fn rank(&self) -> impl Ord {
+        (Reverse(self.node_ms), self.time.start, self.cause)
+    }
+
     pub(super) fn finish(&self) -> Incident {
         let (kind, code, reason) = self.cause;
         let nodes = self.nodes.iter().copied().cloned().collect();
@@ -92,14 +97,15 @@ impl Draft<'_> {
         }
     }
 
-    fn absorb(&mut self, mut other: Self) {
+    /// Leaves `other` empty.
+    fn absorb(&mut self, other: &mut Self) {
         self.time = self.time.start.min(other.time.start)..self.time.end.max(other.time.end);
         self.nodes.append(&mut other.nodes);
-        self.node_ms += other.node_ms;
+        self.node_ms += std::mem::take(&mut other.node_ms);
     }
 }
 
-/// Returns the incidents of some nodes with their spans, the largest first.
+/// Returns the incidents of some nodes with their spans.
 pub(super) fn find<'r>(index: &Index, nodes: impl Iterator<Item = (&'r Name, &'r [Span<'r>])>) -> Vec<Draft<'r>> {
     let tolerance_ms = MIN_TOLERANCE_MS.max(index.resolution_ms.unwrap_or(0).saturating_mul(2));
     let mut gaps: BTreeMap<Cause<'r>, Vec<NodeGap<'r>>> = BTreeMap::new();
@@ -130,7 +136,6 @@ pub(super) fn find<'r>(index: &Index, nodes: impl Iterator<Item = (&'r Name, &'r
         Draft { cause: (IncidentKind::NotObserved, None, ""), time, nodes: Vec::new(), node_ms }
     }));
     incidents.retain(|incident| incident.node_ms > 0);
-    incidents.sort_by_cached_key(|incident| (Reverse(incident.node_ms), incident.time.start));
     incidents
 }
 
@@ -146,31 +151,36 @@ fn merge_identical<'r>(cause: Cause<'r>, mut gaps: Vec<NodeGap<'r>>) -> Vec<Draf
     gaps.chunk_by(|one, other| one.time == other.time).map(draft).collect()
 }
 
-/// Lets each draft absorb the smaller ones at about its time. `drafts` must have the earliest first.
-fn merge_similar(drafts: Vec<Draft<'_>>, tolerance_ms: u64) -> Vec<Draft<'_>> {
-    let starts = drafts.iter().map(|draft| draft.time.start).collect_vec();
-    let by_size = drafts.iter().map(|draft| Reverse(draft.node_ms)).zip(0..).sorted_unstable();
-    let mut left = drafts.into_iter().map(Some).collect_vec();
-    let mut merged = Vec::new();
-    for (_, position) in by_size {
-        let Some(mut draft) = Option::take(&mut left[position]) else { continue };
-        let Range { start: from_ms, end: until_ms } = draft.time;
+/// Lets each draft absorb the smaller ones at about its time, which stay behind empty. `drafts` must have the earliest first.
+fn merge_similar(mut drafts: Vec<Draft<'_>>, tolerance_ms: u64) -> Vec<Draft<'_>> {
+    // The search jumps through these, so they are kept apart from the larger drafts.
+    let times = drafts.iter().map(|draft| draft.time.clone()).collect_vec();
+    let mut is_free = vec![true; drafts.len()];
+    for (_, position) in drafts.iter().map(|draft| Reverse(draft.node_ms)).zip(0..).sorted_unstable() {
+        if !std::mem::take(&mut is_free[position]) {
+            continue;
+        }
+        let Range { start: from_ms, end: until_ms } = times[position];
         let [start_ms, end_ms] = [START_DIVISOR, END_DIVISOR].map(|by| tolerance_ms.max((until_ms - from_ms) / by));
-        let is_near = |other: &usize| starts[*other].abs_diff(from_ms) <= start_ms;
-        for other in (0..position).rev().take_while(is_near).chain((position..starts.len()).take_while(is_near)) {
-            if let Some(similar) = left[other].take_if(|other| other.time.end.abs_diff(until_ms) <= end_ms) {
+        let is_near = |other: &usize| times[*other].start.abs_diff(from_ms) <= start_ms;
+        for other in (0..position).rev().take_while(is_near).chain((position..times.len()).take_while(is_near)) {
+            if times[other].end.abs_diff(until_ms) <= end_ms
+                && std::mem::take(&mut is_free[other])
+                && let Ok([draft, similar]) = drafts.get_disjoint_mut([position, other])
+            {
                 draft.absorb(similar);
             }
         }
-        merged.push(draft);
     }
-    merged
+    drafts
 }
 
-/// Returns the largest losses, drains and unobserved times, in that order. `drafts` must have the largest first.
+/// Returns the largest losses, drains and unobserved times, in that order.
 pub(super) fn largest(drafts: &[Draft<'_>]) -> Vec<Incident> {
     use IncidentKind::{Drained, NoData, NotObserved, Partial};
-    let of =
-        |kinds: &'static [IncidentKind]| drafts.iter().filter(|draft| kinds.contains(&draft.cause.0)).take(MAX_LISTED);
+    let of = |kinds: &[IncidentKind]| {
+        let own = drafts.iter().filter(|draft| kinds.contains(&draft.cause.0));
+        own.k_smallest_by(MAX_LISTED, |one, other| one.rank().cmp(&other.rank()))
+    };
     of(&[NoData, Partial]).chain(of(&[Drained])).chain(of(&[NotObserved])).map(Draft::finish).collect()
 }

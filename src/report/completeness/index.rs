@@ -11,6 +11,7 @@ use rangemap::RangeSet;
 
 use super::record::{Entry, GapKind, Pages, begin_ms, entries};
 use crate::config::model::{Cluster, Relations, UnknownNames, find_daemons_or};
+use crate::report::Lack;
 use crate::report::catalog::daemons::SamplerDrained;
 use crate::report::catalog::meaning::Affects;
 use crate::util::hostlist::Hostlist;
@@ -60,9 +61,10 @@ impl Index {
                     index.observed.insert(part);
                     index.resolution_ms = index.resolution_ms.max(Some(look_ms));
                 }
-                Entry::Gap { from_ms, until_ms, kind, nodes } => {
+                Entry::Gap { from_ms, until_ms, extent, code, drain, nodes } => {
                     let Some(part) = within(from_ms, until_ms) else { continue };
-                    gaps.entry(with_one_code_for_drains(kind)).or_default().entry(nodes).or_default().push(part);
+                    let kind = with_one_code_for_drains(GapKind { lack: Lack { extent, code }, drain });
+                    gaps.entry(kind).or_default().entry(nodes).or_default().push(part);
                 }
                 Entry::Listed { at_ms, nodes } => lists.entry(at_ms).or_default().push(nodes),
                 Entry::Uncounted { at_ms } => index.uncounted += usize::from(period.contains(&at_ms)),

@@ -184,7 +184,7 @@ fn gap_lines(gaps: &BTreeMap<Name, (GapKind, u64)>, until_ms: u64) -> Vec<String
         alike.entry(gap).or_default().insert(node.clone());
     }
     let lines = |((kind, from_ms), nodes): (&(GapKind, u64), NameSet)| {
-        lines_about(&nodes, |nodes| Entry::Gap { from_ms: *from_ms, until_ms, kind: kind.clone(), nodes })
+        lines_about(&nodes, |nodes| Entry::gap(*from_ms, until_ms, kind, nodes))
     };
     alike.into_iter().flat_map(lines).collect()
 }

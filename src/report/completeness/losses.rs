@@ -78,7 +78,7 @@ impl Journal {
             }
         }
         for ((from_ms, until_ms, kind), nodes) in alike {
-            self.add(at_ms, lines_about(&nodes, |nodes| Entry::Gap { from_ms, until_ms, kind: kind.clone(), nodes }));
+            self.add(at_ms, lines_about(&nodes, |nodes| Entry::gap(from_ms, until_ms, &kind, nodes)));
         }
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use crate::report::Lack;
+use crate::report::{Code, Extent, Lack};
 use crate::util::{NameSet, hostlist};
 
 pub(super) const HOUR_MS: u64 = 3_600_000;
@@ -31,11 +31,14 @@ pub type Pages = BTreeMap<String, String>;
 pub enum Entry {
     /// A leader has looked at the status every `look_ms`.
     Observed { from_ms: u64, until_ms: u64, look_ms: u64 },
+    /// Has the fields of a [`GapKind`]. With `serde(flatten)`, each line would be buffered twice.
     Gap {
         from_ms: u64,
         until_ms: u64,
-        #[serde(flatten)]
-        kind: GapKind,
+        extent: Extent,
+        code: Code,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        drain: Option<String>,
         nodes: String,
     },
     /// The entries with the same time together name all samplers from then on.
@@ -44,16 +47,19 @@ pub enum Entry {
     Uncounted { at_ms: u64 },
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GapKind {
-    #[serde(flatten)]
     pub lack: Lack,
     /// The reason of the nodes' drain, which may be empty; `None` if they were not drained.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain: Option<String>,
 }
 
 impl Entry {
+    pub(super) fn gap(from_ms: u64, until_ms: u64, kind: &GapKind, nodes: String) -> Entry {
+        let GapKind { lack: Lack { extent, code }, drain } = kind.clone();
+        Entry::Gap { from_ms, until_ms, extent, code, drain, nodes }
+    }
+
     pub(super) fn line(&self) -> String {
         serde_json::to_string(self).unwrap_or_default() + "\n"
     }

@@ -89,7 +89,7 @@ impl<'r> Accounts<'r> {
         self.tally(nodes, &Parts { period: self.index.period.clone(), count: 1 })[0]
     }
 
-    /// Returns the incidents of some nodes, or else of all, the largest first.
+    /// Returns the incidents of some nodes, or else of all.
     pub(super) fn incidents(&self, nodes: Option<&NameSet>) -> Vec<Draft<'_>> {
         match nodes {
             Some(nodes) => {

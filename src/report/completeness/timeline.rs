@@ -10,7 +10,7 @@ use super::index::Index;
 use super::summary::Accounts;
 use super::tally::{Parts, Times};
 use crate::config::model::{Cluster, UnknownNames};
-use crate::util::NameSet;
+use crate::util::{NameSet, parallel};
 
 /// An hour, a day, a week and 30 days all divide into this many whole minutes.
 const BARS: usize = 60;
@@ -61,18 +61,24 @@ impl Index {
     pub fn timeline(&self, cluster: &Cluster, hostlists: &[String]) -> Result<Timeline, UnknownNames> {
         let rows = self.rows(cluster, hostlists)?;
         let accounts = Accounts::of(self, &rows);
-        let totals = rows.iter().map(|(_, nodes)| accounts.total(nodes).times).collect_vec();
-        let missing_ms = |row: usize| totals[row].no_data_ms + totals[row].partial_ms;
-        let shown = (0..rows.len()).k_smallest_by_key(MAX_ROWS, |row| (Reverse(missing_ms(*row)), *row)).sorted();
-        let parts = Parts { period: self.period.clone(), count: BARS };
+        let largest = || incidents::largest(&accounts.incidents(None));
+        let (incidents, shown) = parallel::join(largest, || self.worst_rows(&accounts, &rows));
         Ok(Timeline {
             from_ms: self.period.start,
             until_ms: self.period.end,
             record_from_ms: self.begin_ms,
-            rows: shown.map(|row| TimelineRow::of(&accounts, &parts, &rows[row], totals[row])).collect(),
-            omitted_rows: rows.len().saturating_sub(MAX_ROWS),
-            incidents: incidents::largest(&accounts.incidents(None)),
+            omitted_rows: rows.len() - shown.len(),
+            rows: shown,
+            incidents,
         })
+    }
+
+    fn worst_rows(&self, accounts: &Accounts<'_>, rows: &[(String, NameSet)]) -> Vec<TimelineRow> {
+        let totals = rows.iter().map(|(_, nodes)| accounts.total(nodes).times).collect_vec();
+        let missing_ms = |row: usize| totals[row].no_data_ms + totals[row].partial_ms;
+        let shown = (0..rows.len()).k_smallest_by_key(MAX_ROWS, |row| (Reverse(missing_ms(*row)), *row)).sorted();
+        let parts = Parts { period: self.period.clone(), count: BARS };
+        shown.map(|row| TimelineRow::of(accounts, &parts, &rows[row], totals[row])).collect()
     }
 }
 
@@ -86,12 +92,19 @@ impl TimelineRow {
                 shares[part].push((Reverse((nodes * ms as f64) as u64), position));
             }
         }
-        let largest = |own: Vec<_>| own.into_iter().k_smallest(INCIDENTS_PER_BAR).map(|(_, at)| at).collect_vec();
+        let rank = |position: &usize| (drafts[*position].rank(), *position);
+        let largest = |own: Vec<(Reverse<u64>, usize)>| {
+            let order = |(share, one): &(Reverse<u64>, usize), (its_share, other): &(Reverse<u64>, usize)| {
+                share.cmp(its_share).then_with(|| rank(one).cmp(&rank(other)))
+            };
+            own.into_iter().k_smallest_by(INCIDENTS_PER_BAR, order).map(|(_, position)| position).collect_vec()
+        };
         let chosen = shares.into_iter().map(largest).collect_vec();
-        let used = chosen.iter().flatten().copied().sorted().dedup().collect_vec();
+        let used = chosen.iter().flatten().copied().sorted_by_key(rank).dedup().collect_vec();
         let bars = accounts.tally(nodes, parts).into_iter().zip(&chosen).enumerate().map(|(part, (sums, chosen))| {
             let time = parts.time_of(part);
-            let incidents = chosen.iter().filter_map(|position| used.binary_search(position).ok()).collect();
+            let incidents =
+                chosen.iter().filter_map(|position| used.iter().position(|each| each == position)).collect();
             Bar { from_ms: time.start, until_ms: time.end, times: sums.times, incidents }
         });
         TimelineRow {
