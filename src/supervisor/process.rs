@@ -6,9 +6,11 @@ use std::fs::File;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::Stdio;
+use std::sync::Mutex;
 use std::time::Duration;
 use std::{fs, io};
 
+use nix::sys::prctl;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -60,7 +62,7 @@ impl Process {
         // The daemon gets its own process group, so that Ctrl-C in a terminal reaches only maestro, which then stops
         // the daemons.
         command.process_group(0);
-        let child = command.spawn()?;
+        let child = with_huge_pages(|| command.spawn())?;
         let pid = child.id().ok_or_else(|| io::Error::other("the process exited immediately"))?;
         Ok(Process { pid, kind: Kind::Child(Box::new(child)), is_outdated: false })
     }
@@ -117,4 +119,16 @@ impl Process {
 /// zombie.
 fn command_line(pid: u32) -> Option<Vec<u8>> {
     fs::read(format!("/proc/{pid}/cmdline")).ok().filter(|line| !line.is_empty())
+}
+
+/// Allows transparent huge pages during `spawn`. mimalloc turns them off for this process, and a child inherits that.
+fn with_huge_pages<T>(spawn: impl FnOnce() -> T) -> T {
+    static SETTING: Mutex<()> = Mutex::new(());
+    let _exclusive = SETTING.lock();
+    let was_disabled = prctl::get_thp_disable().unwrap_or(false);
+    // A sandbox may refuse the call. It has then refused mimalloc's too.
+    _ = prctl::set_thp_disable(false);
+    let child = spawn();
+    _ = prctl::set_thp_disable(was_disabled);
+    child
 }

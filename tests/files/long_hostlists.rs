@@ -51,9 +51,9 @@ fn each_of_many_nodes_gets_its_own_values_in_a_small_file() {
 }
 
 #[test]
-fn short_hostlist_is_still_named_in_the_file_and_in_etcd() {
-    let (cluster, hostlist) = (site(3, 0, false), "x0c0s0,x1c1s1,x2c2s2");
-    assert!(layout::write(&cluster).iter().any(|(key, value)| key.ends_with("/dmn_grp") && value == hostlist));
+fn hostlist_of_a_small_entry_is_named_in_the_file_and_in_etcd() {
+    let (cluster, hostlist) = (site(200, 0, false), (0..200).map(|node| name_of(node, 0)).join(","));
+    assert!(layout::write(&cluster).iter().any(|(key, value)| key.ends_with("/dmn_grp") && *value == hostlist));
     let file = StartupFiles::of(&Arc::new(cluster)).file(&"x1c1s1".into()).unwrap();
     assert!(file.contains(&format!("# ldmsd x1c1s1 of {hostlist}, on x1c1s1\n")), "{file}");
 }
@@ -61,7 +61,7 @@ fn short_hostlist_is_still_named_in_the_file_and_in_etcd() {
 #[test]
 fn keys_in_etcd_grow_as_the_site_does() {
     let bytes = |nodes| bytes_of(&layout::write(&site(nodes, 0, false))).sum::<usize>();
-    assert!(bytes(3_000) < 15 * bytes(300), "{} and {} bytes", bytes(300), bytes(3_000));
+    assert!(bytes(5_000) < 15 * bytes(500), "{} and {} bytes", bytes(500), bytes(5_000));
 }
 
 #[test]

@@ -10,6 +10,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail};
 use clap::CommandFactory;
+use tokio::runtime::Builder;
 use tokio::time::Instant;
 
 use self::arguments::{Arguments, Command, WithFile};
@@ -55,10 +56,11 @@ pub fn maestro_ctrl(version: &'static str) -> ExitCode {
     }
     if let Command::Local(arguments) = command {
         let logging = Logging { level: messages.level(LogLevel::Info), format: LogFormat::for_stderr() };
-        return cli::run_daemon(logging, None, || block_on(commands::local(selection, &arguments.options)));
+        return cli::run_daemon(logging, None, || block_on(false, commands::local(selection, &arguments.options)));
     }
     cli::log_to_stderr(messages.level(LogLevel::Warning));
-    match block_on(discover_and_run(invocation, started)) {
+    let locks = matches!(command, Command::Load(_) | Command::Rollback(_) | Command::Delete(_));
+    match block_on(locks, discover_and_run(invocation, started)) {
         Ok(code) => match cli::output::stdout_failure() {
             None => code,
             Some(error) => {
@@ -75,9 +77,9 @@ fn fail(error: &anyhow::Error) -> ExitCode {
     ExitCode::FAILURE
 }
 
-fn block_on<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
-    // While a command computes on this thread, the worker serves the connections to etcd and renews the save lock.
-    let runtime = tokio::runtime::Builder::new_multi_thread()
+/// A command that `locks` the configuration gets a worker thread, which renews the lock while the command computes.
+fn block_on<T>(locks: bool, work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    let runtime = if locks { Builder::new_multi_thread() } else { Builder::new_current_thread() }
         .worker_threads(1)
         .enable_all()
         .build()

@@ -52,14 +52,16 @@ record! {
     }
 }
 
-/// The longest hostlist that serves as the name of an entry of `daemons`.
+/// A hostlist names its entry of `daemons` if it has at most this length, or if its copies fit into the second limit.
 const MAX_GROUP_NAME_BYTES: usize = 1_000;
+const MAX_COPIED_BYTES: usize = 1 << 20;
 
 impl Daemon {
     /// Returns the name of an entry: its hostlist as written (`sampler-[1-8]`), or `FIRST...LAST` if that is long. Each
     /// generated file and each producer in etcd has a copy.
     pub(crate) fn group_name(hostlist: &Name, daemons: &[Name]) -> Name {
-        if hostlist.len() > MAX_GROUP_NAME_BYTES { hostlist::outline(daemons).into() } else { hostlist.clone() }
+        let is_long = hostlist.len() > MAX_GROUP_NAME_BYTES.max(MAX_COPIED_BYTES / daemons.len().max(1));
+        if is_long { hostlist::outline(daemons).into() } else { hostlist.clone() }
     }
 
     /// Returns whether any endpoint authenticates with munge.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use etcd_client::{Client, Compare, CompareOp, PutOptions, Txn, TxnOp};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -17,6 +18,10 @@ const LEASE_SECONDS: i64 = 10;
 
 /// The time between lease renewals.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(3);
+
+/// The renewals end this long after the last write, so that a stuck program, such as one whose terminal is stopped, gives
+/// the lock up.
+const MAX_IDLE_TIME: Duration = Duration::from_mins(5);
 
 /// How long a save waits for the lock: slightly longer than the lock of a dead program lasts.
 const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(LEASE_SECONDS as u64 + 5);
@@ -51,6 +56,7 @@ pub(super) struct SaveLock {
     lease: i64,
     /// Renews the lease until the lock is dropped. On a runtime with a worker thread, no computation delays that.
     renewal: JoinSet<()>,
+    used_at: watch::Sender<Instant>,
 }
 
 impl SaveLock {
@@ -67,11 +73,12 @@ impl SaveLock {
         let deadline = Instant::now() + ACQUIRE_TIMEOUT;
         let lease =
             session.call(|mut client: Client| async move { client.lease_grant(LEASE_SECONDS, None).await }).await?.id();
-        let mut lock = SaveLock { key: keys.save_lock_key(), lease, renewal: JoinSet::new() };
+        let used_at = watch::Sender::new(Instant::now());
+        let mut lock = SaveLock { key: keys.save_lock_key(), lease, renewal: JoinSet::new(), used_at };
         loop {
             match lock.try_acquire(session).await {
                 Ok(None) => {
-                    lock.renewal.spawn(keep_alive(session.clone(), lease));
+                    lock.renewal.spawn(keep_alive(session.clone(), lease, lock.used_at.subscribe()));
                     return Ok(lock);
                 }
                 Ok(Some(owner)) if Instant::now() < deadline => {
@@ -113,8 +120,9 @@ impl SaveLock {
         })
     }
 
-    /// Returns the transaction condition that this lock is still held.
+    /// Returns the transaction condition that this lock is still held, and counts as a use of the lock.
     pub(super) fn is_held(&self) -> Compare {
+        self.used_at.send_replace(Instant::now());
         Compare::lease(&*self.key, CompareOp::Equal, self.lease)
     }
 
@@ -135,9 +143,9 @@ impl SaveLock {
     }
 }
 
-/// Renews a lease for as long as it exists. Errors need no report, because each write checks that the lock is held.
-async fn keep_alive(session: Session, lease: i64) {
-    loop {
+/// Renews a lease that is in use. Errors need no report, because each write checks that the lock is held.
+async fn keep_alive(session: Session, lease: i64, used_at: watch::Receiver<Instant>) {
+    while used_at.borrow().elapsed() < MAX_IDLE_TIME {
         sleep(RENEWAL_INTERVAL).await;
         if let Ok(false) = session.call(|client: Client| renew(client, lease)).await {
             return;

@@ -9,10 +9,12 @@ use crate::util::regex::matches_any;
 /// The container, the library and the directory.
 type Destination<'c> = (Option<&'c str>, &'c str, Option<&'c str>);
 
+/// Policies with their plugins, by schema. Those with a `regex` have none.
+type BySchema<'c> = BTreeMap<Option<&'c str>, Vec<(&'c StoragePolicy, &'c Plugin)>>;
+
 /// The policies with which those of one group can overlap.
 pub(super) struct OtherPolicies<'c> {
-    /// The group's own, by destination and schema. Those with a `regex` have no schema.
-    own: BTreeMap<Destination<'c>, BTreeMap<Option<&'c str>, Vec<(&'c StoragePolicy, &'c Plugin)>>>,
+    own: BTreeMap<Destination<'c>, BySchema<'c>>,
     /// For each schema, the first policy of an upstream group, and that group.
     upstream: BTreeMap<&'c str, (&'c Name, &'c StoragePolicy)>,
 }
