@@ -19,6 +19,8 @@ const OLD_MS = 9000;
 const AGE_CHECK_MS = 500;
 /** A search that takes longer says that it waits. */
 const SLOW_MS = 1000;
+/** The first grid of a large cluster occupies the browser for seconds, so the timeline has this long to appear before it. */
+const TIMELINE_LEAD_MS = 2500;
 
 /** The colours of the words with which `maestro_ctrl status` begins. */
 const TONES = { OK: "well", WARNING: "warning", CRITICAL: "alarm", UNKNOWN: "unknown" };
@@ -90,7 +92,8 @@ async function refreshDetails() {
   if (details.askedAt) return;
   const at = (details.askedAt = Date.now());
   try {
-    drawGrid(await ask("nodes?alike=true"));
+    const [nodes] = await Promise.all([ask("nodes?alike=true"), timelineLead]);
+    drawGrid(nodes);
     await find();
     await showEvents();
     details.at = at;
@@ -244,7 +247,7 @@ document.addEventListener("visibilitychange", () => {
 });
 
 showSearchedName();
-startTimeline(ask);
+const timelineLead = Promise.race([startTimeline(ask), new Promise((resolve) => setTimeout(resolve, TIMELINE_LEAD_MS))]);
 refresh();
 setInterval(refresh, PAUSE_MS);
 setInterval(markOldData, AGE_CHECK_MS);

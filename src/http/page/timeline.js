@@ -59,18 +59,19 @@ let selected;
 const period = () => (Object.hasOwn(PERIODS, chosen("period")) ? chosen("period") : DEFAULT_PERIOD);
 
 /**
- * Shows the timeline that the address of the page chooses, and keeps it current.
+ * Shows the timeline that the address of the page chooses, and keeps it current. Resolves once it has been painted.
  * @param {(path: string) => Promise<Timeline>} askMaestro
  */
-export function startTimeline(askMaestro) {
+export async function startTimeline(askMaestro) {
   ask = askMaestro;
-  onChoice();
   setInterval(refresh, 1000);
+  await onChoice();
+  await new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
 }
 
 function onChoice() {
   input.value = chosen("rows");
-  refresh();
+  return refresh();
 }
 
 /** @param {string} address */
