@@ -45,6 +45,12 @@ impl Browser {
         browser
     }
 
+    /// Loads another address.
+    pub(crate) async fn go_to(&mut self, url: &str) {
+        self.request("Page.navigate", json!({ "url": url })).await;
+        self.until_loaded(url).await;
+    }
+
     /// A new page is blank at first, and Chromium refuses to evaluate anything while it replaces that document.
     async fn until_loaded(&mut self, url: &str) {
         let is_loaded = format!("location.href.startsWith({url:?}) && document.readyState === 'complete'");
@@ -129,19 +135,19 @@ impl Browser {
         eventually(&what, TIMEOUT, async || (self.count(selector).await > 0).then_some(())).await;
     }
 
-    /// Clicks the center of an element with the mouse, as soon as the element is visible.
+    /// Clicks the center of an element with the mouse, as soon as the element is visible. A refresh can move the element
+    /// at any moment, so a click that misses is discarded and repeated.
     pub(crate) async fn click(&mut self, selector: &str) {
-        self.until_visible(selector).await;
-        let element = format!("document.querySelector({selector:?})");
-        self.value(&format!("{element}.scrollIntoView({{ block: 'center' }})")).await;
-        let bounds = self.value(&format!("{element}.getBoundingClientRect().toJSON()")).await;
-        let center = |start: &str, size: &str| bounds[start].as_f64().unwrap() + bounds[size].as_f64().unwrap() / 2.0;
-        let x = center("x", "width");
-        let y = center("y", "height");
-        for kind in ["mousePressed", "mouseReleased"] {
-            let event = json!({ "type": kind, "x": x, "y": y, "button": "left", "clickCount": 1 });
-            self.request("Input.dispatchMouseEvent", event).await;
-        }
+        eventually(&format!("a click hits {selector}"), TIMEOUT, async || {
+            let center = self.value(&format!("({})({selector:?})", include_str!("aim.js"))).await;
+            let (x, y) = (center.get("x")?, center.get("y")?);
+            for kind in ["mousePressed", "mouseReleased"] {
+                let event = json!({ "type": kind, "x": x, "y": y, "button": "left", "clickCount": 1 });
+                self.request("Input.dispatchMouseEvent", event).await;
+            }
+            (self.value("finishClick()").await == true).then_some(())
+        })
+        .await;
     }
 
     /// Sets the size of the page, which can be narrower than Chromium's smallest window.

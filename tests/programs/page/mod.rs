@@ -176,3 +176,17 @@ async fn long_names_of_aggregators_are_shown_whole() {
         "[...document.querySelectorAll('#levels b')].filter((name) => name.scrollWidth > name.clientWidth).length";
     assert_eq!(page.value(cut).await, 0);
 }
+
+#[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
+async fn click_reaches_an_element_that_a_refresh_moves() {
+    let (mut port, _free, mut page) = open().await;
+    let checks = async {
+        page.until_visible("#events").await;
+        page.value("onmousedown = () => { document.body.style.paddingTop = '300px'; }").await;
+        page.click("#glance a[href='#?all']").await;
+        assert_eq!(page.value("location.hash").await, "#?all");
+    };
+    let configuration = std::sync::Arc::new(cluster::configuration(8, 2));
+    port.serve_while(|| Overview { cluster: configuration.clone(), ..overview_of(cluster(8, 2)) }, checks).await;
+}

@@ -98,3 +98,17 @@ async fn timeline_works_on_a_phone_and_with_the_keyboard() {
     page.press("Escape").await;
     assert_eq!(page.count(&detail).await, 0);
 }
+
+#[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
+async fn nodes_appear_although_the_timeline_is_never_answered() {
+    let (_site, maestro) = Site::with_maestro().await;
+    let mut page = Browser::open("about:blank", WALL.0, WALL.1).await;
+    let source = "const send = fetch; \
+                  fetch = (path, options) => path.startsWith('timeline') ? new Promise(() => {}) : send(path, options)";
+    page.request("Page.enable", json!({})).await;
+    page.request("Page.addScriptToEvaluateOnNewDocument", json!({ "source": source })).await;
+    page.go_to(&format!("http://{}/", maestro.address)).await;
+    page.until_visible(".squares [data-name=sampler-1]").await;
+    assert_eq!(page.count(FIRST_ROW).await, 0);
+}
