@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use etcd_client::{Client, GetOptions, PutOptions};
 use maestro::simulation::testbed::{Etcd, Process, eventually};
+use nix::sys::{ptrace, wait::waitpid};
+use nix::unistd::Pid;
 
 use crate::site::{Site, TIMEOUT, store};
 
@@ -98,6 +100,34 @@ async fn load_ends_if_etcd_restarts_while_it_writes() {
     if load.0.exit_code_within(TIMEOUT).await != Some(0) {
         assert!(load.output().contains("unreachable"), "{}", load.output());
     }
+}
+
+#[tokio::test]
+#[ignore = "needs the permission to trace a child process; `tests/run.sh --all` runs it"]
+async fn load_keeps_its_lock_while_its_main_thread_is_busy_for_longer_than_the_lease() {
+    let (site, _etcd, mut client) = site_with_small_cluster().await;
+    site.write_text("large.yaml", &LARGE.replace("800", "4000"));
+    let mut revision = async || client.get("/", None).await.unwrap().header().unwrap().revision();
+    let begin = revision().await;
+    let mut load = Running::start(&site, LOAD, None);
+    eventually("it writes", TIMEOUT, async || (revision().await >= begin + 5).then_some(())).await;
+
+    // A thread that waits holds no mutex which the other threads need.
+    let thread = Pid::from_raw(load.0.id().try_into().unwrap());
+    ptrace::seize(thread, ptrace::Options::empty()).unwrap();
+    eventually("the main thread is stopped while it waits", TIMEOUT, async || {
+        ptrace::interrupt(thread).unwrap();
+        waitpid(thread, None).unwrap();
+        let call = std::fs::read_to_string(format!("/proc/{thread}/syscall")).unwrap();
+        let waits = [libc::SYS_futex, libc::SYS_restart_syscall].map(|number| format!("{number} "));
+        waits.iter().any(|wait| call.starts_with(wait)).ok_or_else(|| ptrace::cont(thread, None).unwrap()).ok()
+    })
+    .await;
+    tokio::time::sleep(std::time::Duration::from_secs(12)).await;
+    let locks = client.get(LOCK, None).await.unwrap().count();
+    ptrace::detach(thread, None).unwrap();
+    assert_eq!(locks, 1);
+    load.ends_with(0).await;
 }
 
 #[tokio::test]

@@ -232,6 +232,18 @@ async fn daemons_get_raised_memory_and_open_file_limits() {
 }
 
 #[tokio::test]
+async fn daemons_may_use_huge_pages_although_the_supervisor_does_not() {
+    let machine = Machine::new();
+    machine.set_startup_script("agg", "cat /proc/$PPID/status /proc/$$/status | grep THP_enabled");
+    let mut supervisor = machine.supervise_with_few_open_files(&[]);
+    machine.until_up(&["agg", "sampler-1"]).await;
+    supervisor.signal("TERM");
+    assert_eq!(supervisor.exit_code().await, Some(0));
+    let log = fs::read_to_string(machine.path("files/agg.log")).unwrap();
+    assert!(log.starts_with("THP_enabled:\t0\nTHP_enabled:\t1\n"), "{log}");
+}
+
+#[tokio::test]
 async fn second_supervisor_of_same_daemons_is_rejected() {
     let machine = Machine::new();
     let mut first = machine.supervise(&[]);
