@@ -96,6 +96,14 @@ pub fn fold<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> String {
     words.join(",")
 }
 
+/// Returns sorted names in the order of their hostlist, in which lists of values are paired with them. If the hostlist
+/// has other names, they stay sorted.
+pub(crate) fn in_written_order(hostlist: &str, sorted: &[Name]) -> Vec<Name> {
+    let written: Vec<Name> = Hostlist::parse(hostlist).map_or_default(|list| list.expand_as());
+    let is_whole = written.len() == sorted.len() && written.iter().all(|name| sorted.binary_search(name).is_ok());
+    if is_whole { written } else { sorted.to_vec() }
+}
+
 /// Returns the first and the last name in natural order, as a label for a list that is too long to repeat.
 pub(crate) fn outline(names: &[Name]) -> String {
     names.iter().minmax().into_option().map_or_default(|(first, last)| format!("{first}...{last}"))

@@ -268,3 +268,16 @@ fn misspelled_schema_gets_a_note_beside_a_plugin_with_unknown_schemas() {
     super::assert_diagnostic(&about("meminfoo").unwrap(), "28:45: note", &["did you mean `meminfo`"]);
     assert_eq!(about("watts"), None);
 }
+
+#[test]
+fn shared_component_id_names_the_nodes_that_get_it() {
+    for (daemons, sharing) in [("sampler-[1-4]", "sampler-[1-2]"), ("sampler-[3-4,1-2]", "sampler-[3-4]")] {
+        let cluster = CLUSTER
+            .replace("daemons: *samplers", &format!("daemons: '{daemons}'"))
+            .replace("meminfo, interval: 1s", "meminfo, interval: 1s, config: { component_id: '[7,7,8,9]' }")
+            .replace("store_csv", "store_sos");
+        let found = diagnostics_of(&cluster);
+        let warning = found.iter().find(|diagnostic| diagnostic.message.contains("`component_id`"));
+        assert!(warning.is_some_and(|warning| warning.message.contains(sharing)), "{found:#?}");
+    }
+}
