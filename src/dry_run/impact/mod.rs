@@ -8,9 +8,11 @@
 mod aggregators;
 mod change;
 mod daemons;
+mod edits;
 mod losses;
 mod objects;
 mod offsets;
+mod options;
 mod plugins;
 mod producers;
 mod skips;

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::Objects;
-use super::objects::{describe_options, objects, option_changes};
+use super::objects::objects;
+use super::options::{describe_options, option_changes};
 use super::{Change, ChangeKind, Comparison, Consequence, Loss, Options, losses};
 use crate::config::model::Daemon;
 use crate::desired::{Assignment, DaemonConfig, IndexedCluster, Roles, Subject};

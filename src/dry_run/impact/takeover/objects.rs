@@ -10,7 +10,8 @@ use crate::desired::{
     DaemonConfig, Difference, Edit, IndexedCluster, ProducerWanted, Run, Subject, edits, implemented_by,
     is_made_by_maestro,
 };
-use crate::dry_run::impact::objects::{advertiser_to, found_object_change, objects};
+use crate::dry_run::impact::edits::found_object_change;
+use crate::dry_run::impact::objects::{advertiser_to, objects};
 use crate::dry_run::impact::offsets::displacement;
 use crate::dry_run::impact::producers::settings_change;
 use crate::dry_run::impact::skips::NewSkips;
