@@ -1,6 +1,7 @@
 //! Drains and pauses: their conditions, and the status without the drained samplers.
 
 use std::borrow::Cow;
+use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -102,9 +103,9 @@ impl Status {
             .then(|| format!("{} {} down, and failover is paused", down.excerpt(), are(down.len())))
     }
 
-    /// Returns the drain of a sampler, if an operator has drained it.
-    pub(crate) fn drained(&self, sampler: &Name) -> Option<&Exemption> {
-        self.drained.iter().find(|one| one.daemons.contains(sampler)).map(|one| &one.terms)
+    /// Returns the drain of each drained sampler. A scheduler's hook drains thousands of nodes with a command each.
+    pub(crate) fn drains(&self) -> HashMap<&Name, &Exemption> {
+        self.drained.iter().rev().flat_map(|one| one.daemons.iter().map(|name| (name, &one.terms))).collect()
     }
 
     /// Returns the status without the problems of drained samplers, which raise no alerts.
@@ -115,9 +116,9 @@ impl Status {
         if self.drained.is_empty() && !self.is_paused() {
             return Cow::Borrowed(self);
         }
-        let rest = |names: &NameSet| -> NameSet {
-            names.iter().filter(|name| self.drained(name).is_none()).cloned().collect()
-        };
+        let drains = self.drains();
+        let rest =
+            |names: &NameSet| -> NameSet { names.iter().filter(|name| !drains.contains_key(name)).cloned().collect() };
         let mut status = self.clone();
         let Samplers { up, unknown, down } = &mut status.samplers;
         down.iter_mut().for_each(|down| down.daemons = rest(&down.daemons));

@@ -188,8 +188,10 @@ pub fn nodes(
     // Daemons with the same aggregator and the same plugins meet the same obstacles.
     let mut obstacles = HashMap::new();
     let without_plugins = status.findings.iter().find(|condition| condition.code == NoPlugins::CODE);
-    let folded =
-        Vec::from_iter(status.findings.iter().filter(|condition| condition.code.meaning().alarm == Alarm::Sickness));
+    // The assessment has only one condition for each sampler.
+    let folded = status.findings.iter().filter(|condition| condition.code.meaning().alarm == Alarm::Sickness);
+    let stopping = Vec::from_iter(status.assessment.conditions.iter().chain(folded).filter(|it| it.stops_data()));
+    let drains = status.drains();
     let node = |daemon: &Daemon| {
         let name = &daemon.name;
         let (state, since_ms) = status.state_of(name);
@@ -205,13 +207,7 @@ pub fn nodes(
                 .or_insert_with(|| cluster.samplers.get(group).map_or_default(|samplers| stored.missing_for(samplers)));
             not_stored.extend(schemas.iter().map(ToString::to_string));
         }
-        // The assessment has only one condition for each sampler.
-        let own = status
-            .assessment
-            .conditions
-            .iter()
-            .chain(folded.iter().copied())
-            .filter(|condition| condition.stops_data() && condition.affects(name, &passage));
+        let own = stopping.iter().copied().filter(|condition| condition.affects(name, &passage));
         let groups: Vec<Name> = relations.groups_above(name).cloned().collect();
         let kind = (aggregator, groups, passage.clone(), relations.sampler_groups_of(name), relations.group_of(name));
         let downstream = obstacles.entry(kind).or_insert_with(|| match aggregator {
@@ -239,7 +235,7 @@ pub fn nodes(
             state,
             since_ms,
             severity: Severity::Unknown,
-            drained: status.drained(name).cloned(),
+            drained: drains.get(name).copied().cloned(),
             paused: status.pause_of(name).cloned(),
             aggregator: missing.and_then(|missing| missing.aggregator.as_ref()).or(aggregator).cloned(),
             newest_age_s: age_s.or_else(|| Some(status.at_ms.saturating_sub(sampled_until_ms?) / 1_000)),

@@ -56,7 +56,8 @@ impl Status {
         let all = fault.among?;
         let alike = self.plugin_faults().filter(|other| plugin_of(other) == plugin_of(fault));
         let faulty: BTreeSet<&Name> = alike.flat_map(|other| &other.names).collect();
-        Some(Share { faulty: faulty.into_iter().filter(|name| self.drained(name).is_none()).count(), all })
+        let drains = self.drains();
+        Some(Share { faulty: faulty.into_iter().filter(|name| !drains.contains_key(name)).count(), all })
     }
 }
 

@@ -1,6 +1,6 @@
 //! Decides whether the daemons that a change concerns survive it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use super::snapshot::Snapshot;
@@ -80,8 +80,8 @@ impl Casualties {
     }
 
     /// Returns whether the survival of a daemon is being judged.
-    pub(super) fn covers(&self, daemon: &Name, status: &Status) -> bool {
-        self.exposed.contains(daemon) && self.seen_up.contains(daemon) && !is_drained(daemon, status)
+    pub(super) fn covers(&self, daemon: &Name, drained: &HashSet<&Name>) -> bool {
+        self.exposed.contains(daemon) && self.seen_up.contains(daemon) && !drained.contains(daemon)
     }
 
     /// Returns whether too many daemons have been down for [`PROBLEM_TIME`].
@@ -116,8 +116,9 @@ impl Casualties {
     /// Counts the daemons that have restarted, and `others`. Aggregators count apart, because they are few.
     fn toll_with(&self, others: &NameSet, status: &Status) -> Option<Toll> {
         let aggregators: NameSet = status.aggregators().map(|aggregator| aggregator.name.clone()).collect();
+        let drained = drained_daemons(status);
         [true, false].into_iter().find_map(|of_aggregators| {
-            let counts = |name: &&Name| aggregators.contains(*name) == of_aggregators && self.covers(name, status);
+            let counts = |name: &&Name| aggregators.contains(*name) == of_aggregators && self.covers(name, &drained);
             let daemons: NameSet = self.restarted.union(others).filter(counts).cloned().collect();
             let among = if daemons.is_empty() { 0 } else { self.exposed.iter().filter(counts).count() };
             (daemons.len() * self.tolerated_one_in > among).then_some(Toll { daemons, among, is_final: false })
@@ -125,8 +126,8 @@ impl Casualties {
     }
 }
 
-/// Returns whether an operator has drained a sampler or an aggregator.
-pub(super) fn is_drained(daemon: &Name, status: &Status) -> bool {
-    status.drained(daemon).is_some()
-        || status.aggregator(daemon).and_then(|it| it.drained.as_ref()).is_some_and(|drain| !drain.is_unable)
+/// Returns the samplers and aggregators that an operator has drained.
+pub(super) fn drained_daemons(status: &Status) -> HashSet<&Name> {
+    let aggregators = status.aggregators().filter(|it| it.drained.as_ref().is_some_and(|drain| !drain.is_unable));
+    status.drains().into_keys().chain(aggregators.map(|it| &it.name)).collect()
 }

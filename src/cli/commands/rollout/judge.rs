@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use itertools::Itertools;
 
-use super::casualties::{Casualties, PROBLEM_TIME, Toll, is_drained};
+use super::casualties::{Casualties, PROBLEM_TIME, Toll, drained_daemons};
 use super::concern::Concern;
 use super::failure::{Blame, Failure};
 use super::problems::Problems;
@@ -140,7 +140,8 @@ impl<'a> Judge<'a> {
 
     /// Fails if none of the daemons is up that could show whether the change works.
     fn missing_witnesses(&self, status: &Status) -> Option<Ruling> {
-        let witnesses: NameSet = self.concern.witnesses.iter().filter(|it| !is_drained(it, status)).cloned().collect();
+        let drained = drained_daemons(status);
+        let witnesses: NameSet = self.concern.witnesses.iter().filter(|it| !drained.contains(it)).cloned().collect();
         if witnesses.is_empty() || witnesses.iter().chain(&self.concern.changed).any(|it| self.casualties.was_up(it)) {
             return None;
         }
@@ -242,10 +243,11 @@ impl<'a> Judge<'a> {
         let awaited = if age(watch.since_ms, status.at_ms) < time {
             Some(format!("the daemons are configured. Watching their samples for {} s", time.as_secs()))
         } else {
+            let drains = status.drains();
             let is_awaited = |name: &Name| {
                 self.concern.watched.contains(name)
                     && !self.may_lack(name, now)
-                    && status.drained(name).is_none()
+                    && !drains.contains_key(name)
                     && status.pause_of(name).is_none()
             };
             watch.unproven(status, is_awaited).map_or_else(
@@ -262,7 +264,8 @@ impl<'a> Judge<'a> {
     fn remarks(&self, status: &Status, tolerated: &[&Condition]) -> Vec<String> {
         let mut remarks = Vec::new();
         let changed = self.concern.changed.iter().filter(|name| self.cluster.is_managed(name));
-        let unjudged: NameSet = changed.filter(|name| !self.casualties.covers(name, status)).cloned().collect();
+        let drained = drained_daemons(status);
+        let unjudged: NameSet = changed.filter(|name| !self.casualties.covers(name, &drained)).cloned().collect();
         if !unjudged.is_empty() {
             remarks.push(format!("not judged, because off, restarting or drained: {}", unjudged.excerpt()));
         }

@@ -25,6 +25,7 @@ pub(super) fn conditions(status: &Status) -> Vec<Condition> {
     });
     let mut conditions = down(status, &restarting.as_ref().map_or_default(Condition::daemons));
     conditions.extend(restarting);
+    let drains = status.drains();
     for code in [PluginHung::CODE, PluginStopped::CODE, PluginBlocked::CODE] {
         let explained: NameSet = conditions.iter().flat_map(|condition| &condition.names).cloned().collect();
         let mut named = explained.clone();
@@ -34,7 +35,7 @@ pub(super) fn conditions(status: &Status) -> Vec<Condition> {
         for fault in faults {
             // Plugins that fail on many nodes may each have a cause of their own.
             let covered = if fault.severity == Severity::Critical { &explained } else { &named };
-            if !fault.names.iter().all(|name| covered.contains(name) || status.drained(name).is_some()) {
+            if !fault.names.iter().all(|name| covered.contains(name) || drains.contains_key(name)) {
                 named.extend(fault.names.iter().cloned());
                 conditions.push(fault);
             }
