@@ -16,6 +16,8 @@ import { clock, spaced } from "./words.js";
 const PAUSE_MS = 3000;
 /** Older data is marked. maestro may be restarted without an alarm on the wall. */
 const OLD_MS = 9000;
+/** The time for a list, a search or the timeline. If a slow answer were given up earlier, none would ever arrive. */
+const DETAILS_TIMEOUT_MS = 30_000;
 const AGE_CHECK_MS = 500;
 /** A search that takes longer says that it waits. */
 const SLOW_MS = 1000;
@@ -56,8 +58,8 @@ let found = nothingAbout("");
 /** An answer of maestro that is an error, such as one about an unknown name. */
 class Refusal extends Error {}
 
-async function ask(path) {
-  const answer = await fetch(path, { cache: "no-store", signal: AbortSignal.timeout(OLD_MS) });
+async function ask(path, timeoutMs = DETAILS_TIMEOUT_MS) {
+  const answer = await fetch(path, { cache: "no-store", signal: AbortSignal.timeout(timeoutMs) });
   if (answer.ok) return answer.json();
   const message = (await answer.text()).slice(0, 200) || answer.statusText;
   throw answer.status < 500 ? new Refusal(message) : new Error(message);
@@ -68,7 +70,7 @@ const isOld = (at) => Date.now() - at > OLD_MS;
 async function refresh() {
   const at = Date.now();
   try {
-    const status = await ask("status");
+    const status = await ask("status", OLD_MS);
     failure = "";
     // Answers can overtake each other. A time in the future is from before a step of the clock.
     if (last && at < last.at && last.at <= Date.now()) return;

@@ -55,6 +55,11 @@ let request = { path: "", dueAt: 0 };
  * @type {{hostlist: string, atMs: number} | undefined}
  */
 let selected;
+/**
+ * The period of each bar as text, by its start. All rows have the same, and formatting a time is slow.
+ * @type {Map<number, string>}
+ */
+let periods = new Map();
 
 const period = () => (Object.hasOwn(PERIODS, chosen("period")) ? chosen("period") : DEFAULT_PERIOD);
 
@@ -111,6 +116,8 @@ function draw() {
   part(section, ".chart").hidden = !shown;
   if (!shown) return;
   const { until_ms, record_from_ms, omitted_rows, incidents } = shown;
+  const at = (/** @type {number} */ ms) => moment(ms, until_ms);
+  periods = new Map(rows[0]?.bars.map((bar) => [bar.from_ms, `${at(bar.from_ms)} to ${at(bar.until_ms)}`]));
   fill(part(section, ".lanes"), rows, (/** @type {Row} */ row) => row.hostlist, () => make("lane"), drawRow);
   drawAxis(shown);
   const remarks = [
@@ -188,20 +195,23 @@ function drawBar(button, bar) {
   button.classList.toggle("unrecorded", total === 0);
   button.setAttribute("aria-disabled", `${bar.incidents.length === 0}`);
   button.title = describeBar(bar);
-  for (const kind of Object.keys(KINDS)) {
-    part(button, `[data-kind=${kind}]`).style.height = `${missing && (100 * height * bar.times[`${kind}_ms`]) / missing}%`;
-  }
+  /** @type {(mark: HTMLElement, kind: string) => void} */
+  const update = (mark, kind) => {
+    mark.dataset.kind = kind;
+    mark.style.height = `${(100 * height * bar.times[`${kind}_ms`]) / missing}%`;
+  };
+  const kinds = Object.keys(KINDS).filter((kind) => bar.times[`${kind}_ms`]);
+  fill(button, kinds, String, () => document.createElement("i"), update);
 }
 
 /** @param {Bar} bar */
 function describeBar(bar) {
-  const nowMs = shown?.until_ms ?? 0;
   const shares = Object.entries(KINDS).filter(([kind]) => bar.times[`${kind}_ms`]).map(([kind, word]) => {
     const percent = (100 * bar.times[`${kind}_ms`]) / totalOf(bar);
     return `${percent < 0.01 ? "<0.01" : percent.toFixed(2)}% ${word}`;
   });
   const state = shares.join(", ") || (totalOf(bar) ? "no known gap" : "no record");
-  return `${moment(bar.from_ms, nowMs)} to ${moment(bar.until_ms, nowMs)}: ${state}`;
+  return `${periods.get(bar.from_ms)}: ${state}`;
 }
 
 /**

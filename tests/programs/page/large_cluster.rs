@@ -6,6 +6,7 @@ use maestro::http::Overview;
 use maestro::report::catalog::metric_sets::SetMemoryFull;
 use maestro::report::status::{Uncollected, UncollectedReason};
 use maestro::report::{Condition, DerivedContainer, Severity};
+use tokio::sync::Mutex;
 
 use super::browser::Browser;
 use super::cluster::{cluster, configuration, exempted, names, samplers_down};
@@ -19,6 +20,9 @@ const ROWS: &str = "#nodes tbody a";
 /// Runs `check` on the page. Every 50th sampler is drained, `sampler-[9-11]` are down, `sampler-21` is late, and
 /// `sampler-22` is paused.
 async fn with_large_cluster(check: impl AsyncFnOnce(&mut Browser)) {
+    // An open page works at each refresh, so on few cores these tests take less CPU time in turns.
+    static TURN: Mutex<()> = Mutex::const_new(());
+    let _turn = TURN.lock().await;
     let mut status = cluster(NODES, AGGREGATORS);
     let since_ms = status.at_ms - 600_000;
     status.drained = (1..=100).map(|n: u64| exempted(&format!("sampler-{}", n * 50), since_ms + n)).collect();

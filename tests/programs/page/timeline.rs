@@ -1,7 +1,7 @@
 //! The timeline of a week with an outage, a drain, and a time in which maestro was stopped.
 
 use std::fs;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde_json::json;
 
@@ -11,6 +11,22 @@ use crate::site::{Maestro, Site, WITH_FILE};
 
 const HOUR_MS: u64 = 3_600_000;
 const FIRST_ROW: &str = "#timeline .lanes > li:first-child";
+
+/// Opens the page, and delays each of its requests for a path that matches an expression.
+async fn open_with_delay(maestro: &Maestro, paths: &str, delay: Duration) -> Browser {
+    let source = format!(
+        "const send = fetch; fetch = async (path, options) => {{ \
+           if (/{paths}/.test(path)) await new Promise((resolve) => setTimeout(resolve, {})); \
+           return send(path, options); \
+         }}",
+        delay.as_millis()
+    );
+    let mut page = Browser::open("about:blank", WALL.0, WALL.1).await;
+    page.request("Page.enable", json!({})).await;
+    page.request("Page.addScriptToEvaluateOnNewDocument", json!({ "source": source })).await;
+    page.go_to(&format!("http://{}/", maestro.address)).await;
+    page
+}
 
 /// Starts a maestro whose record has the last six days.
 async fn with_a_record() -> (Site, Maestro) {
@@ -103,12 +119,16 @@ async fn timeline_works_on_a_phone_and_with_the_keyboard() {
 #[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
 async fn nodes_appear_although_the_timeline_is_never_answered() {
     let (_site, maestro) = Site::with_maestro().await;
-    let mut page = Browser::open("about:blank", WALL.0, WALL.1).await;
-    let source = "const send = fetch; \
-                  fetch = (path, options) => path.startsWith('timeline') ? new Promise(() => {}) : send(path, options)";
-    page.request("Page.enable", json!({})).await;
-    page.request("Page.addScriptToEvaluateOnNewDocument", json!({ "source": source })).await;
-    page.go_to(&format!("http://{}/", maestro.address)).await;
+    let mut page = open_with_delay(&maestro, "timeline", Duration::from_hours(1)).await;
     page.until_visible(".squares [data-name=sampler-1]").await;
     assert_eq!(page.count(FIRST_ROW).await, 0);
+}
+
+#[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
+async fn timeline_and_nodes_appear_although_each_answer_takes_ten_seconds() {
+    let (_site, maestro) = Site::with_maestro().await;
+    let mut page = open_with_delay(&maestro, "timeline|nodes", Duration::from_secs(10)).await;
+    page.until_visible(FIRST_ROW).await;
+    page.until_visible(".squares [data-name=sampler-1]").await;
 }
