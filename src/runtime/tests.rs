@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::HistoryEntry;
 use super::active_config::ActiveConfig;
+use crate::cli::commands::rollout::Verdicts;
 use crate::config::model::Exemption;
 use crate::config_store::{Edition, ExemptionFile, LocalCopies, StateKind, Topic, Tree, layout};
 use crate::controller::{DaemonEntry, HomeAssignment};
@@ -67,6 +68,7 @@ fn assert_entry_is_kept(place: &str, kind: StateKind, text: &str) {
         StateKind::Producers => assert_round_trip::<HomeAssignment>(place, text),
         // The markers of the drains and pauses have no value.
         StateKind::Configuration if text.is_empty() => {}
+        StateKind::Configuration if place.ends_with("/verdicts") => assert_round_trip::<Verdicts>(place, text),
         StateKind::Configuration => assert_round_trip::<ActiveConfig>(place, text),
         StateKind::Drained | StateKind::Paused => assert_round_trip::<Exemption>(place, text),
         StateKind::Commands => assert_round_trip::<HistoryEntry>(place, text),

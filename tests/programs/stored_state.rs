@@ -14,7 +14,7 @@ use crate::site::{Maestro, Site, TIMEOUT, WITH_ETCD, WITH_FILE, ran_in_own_netwo
 const YAML: &str = include_str!("../fixtures/releases/cluster.yaml");
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/releases/", env!("CARGO_PKG_VERSION"));
 /// The fields that show each part of the story in the stored state.
-const FIELDS: [&str; 14] = [
+const FIELDS: [&str; 18] = [
     r#""failover_open":true"#,
     r#""bypassed":{""#,
     r#""left":"#,
@@ -29,6 +29,10 @@ const FIELDS: [&str; 14] = [
     r#"{"listed":"#,
     r#"{"gap":"#,
     r#"{"uncounted":"#,
+    r#""drain":"DIMM""#,
+    r#""restarts":{"count":"#,
+    r#""may_lose_buffers":true"#,
+    r#""code":"CONTAINER_DERIVED""#,
 ];
 
 /// The text of each key or file, by its name.
@@ -60,7 +64,9 @@ async fn in_namespace_record_stored_state() {
         assert!(has_all_fields(&state), "{state:#?}");
         recording.extend(state);
     }
-    assert!(recording["etcd.json"].contains(r#"\"reason\":\"review\""#));
+    for field in [r#""reason":"review""#, r#""passed":""#, r#""failed":[""#] {
+        assert!(recording["etcd.json"].replace('\\', "").contains(field), "{field}");
+    }
     for (name, text) in recording {
         let path = Path::new(FOLDER).join(name);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -74,11 +80,18 @@ async fn play_story(site: &Site, has_etcd: bool) -> Maestro {
             site.ctrl_ok("load cluster.yaml --cluster etcd.yaml --reason review");
         }
     };
+    let judge = |code: i32| {
+        if has_etcd {
+            let finished = site.ctrl("load cluster.yaml --cluster etcd.yaml --wait");
+            assert_eq!(finished.code, Some(code), "{finished:?}");
+        }
+    };
     let source = if has_etcd { WITH_ETCD } else { WITH_FILE };
     load();
     site.write_command(RECORDING_SCRIPT);
     let mut maestro = site.maestro(&[&source[..], &["--notify", "./notify.sh", "--notify-after", "1s"]].concat());
     maestro.until_healthy().await;
+    judge(0);
 
     // These outages leave gaps in the record.
     site.sim_command("kill", &["top"]);
@@ -105,10 +118,13 @@ async fn play_story(site: &Site, has_etcd: bool) -> Maestro {
 
     let selection = format!("--address {} {}", maestro.address, if has_etcd { "--cluster etcd.yaml" } else { "" });
     site.ctrl_ok(&format!("drain agg-3 --for 1day --reason firmware --wait {selection}"));
+    site.ctrl_ok(&format!("drain sampler-9 --reason DIMM {selection}"));
+    site.sim_command("kill", &["sampler-9"]);
 
     site.sim_command("fault", &["--verb", "config", "top", "refuse", "22"]);
     edit(&[("stores:\n", "stores:\n  flat: { daemons: *top, plugin: flat, container: flat, schema: loadavg }\n")]);
     maestro.until_condition("COMMAND_REJECTED").await;
+    judge(1);
 
     let data_address = format!("{}.41", site.network());
     let cut = site.command("ip").args(["route", "add", "blackhole", &data_address, "table", "local"]).status();

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use maestro::report::Severity;
 use maestro::report::status::Status;
+use maestro::simulation::testbed::{TIMEOUT, eventually};
 use serde_json::json;
 
 use super::WALL;
@@ -47,11 +48,14 @@ async fn all_views_agree_on_severities_and_names() {
         let found = status.assessment.conditions.iter().map(|condition| (condition.code.as_str(), condition.severity));
         found.eq(CONDITIONS.iter().map(|expected| (expected.code, expected.severity)))
     };
-    maestro.until("the samplers have been down for long enough", is_settled).await;
-
-    let text = ctrl(&["status"]);
-    let status: Status = serde_json::from_str(&ctrl(&["status", "--json"]).stdout).unwrap();
-    let metrics = get(&address, "/metrics", "").1;
+    // A stall of the host loses samples, which adds a condition for a while.
+    let (text, metrics, status) = eventually("all views are read without another condition", TIMEOUT, async || {
+        maestro.until("the samplers have been down for long enough", is_settled).await;
+        let (text, metrics) = (ctrl(&["status"]), get(&address, "/metrics", "").1);
+        let status: Status = serde_json::from_str(&ctrl(&["status", "--json"]).stdout).unwrap();
+        is_settled(&status).then_some((text, metrics, status))
+    })
+    .await;
     let mut page = Browser::open(&format!("http://{address}/"), WALL.0, WALL.1).await;
 
     assert!(text.code == Some(2) && text.stdout.starts_with("CRITICAL: "), "{text:?}");
