@@ -9,11 +9,14 @@ use super::inventory::instance_name;
 use super::last_applied::LastApplied;
 use super::plugins::steps::{CONFIGURED, configure, load_and_start, start, unload};
 use super::subject::Subject;
-use crate::ldmsd::observation::Dstat;
+use crate::ldmsd::observation::{Dstat, ProducerState};
+use crate::ldmsd::status::SetMemory;
 use crate::ldmsd::{Attribute, Numbering, Observation, Standing, Verb};
 use crate::util::{Interval, Name, WallTime};
 
 const INTERVAL_US: i64 = 1_000_000;
+/// The meter's set takes 2 kB in one piece.
+const MIN_FREE_KB: f64 = 64.0;
 
 /// Returns a new name for the meter's set. An earlier meter can leave its set behind, and `dstat` crashes the daemon if
 /// the name is taken.
@@ -21,17 +24,30 @@ pub(crate) fn set_name(daemon: &Name, now: WallTime) -> String {
     format!("{daemon}/{}/{}", now.as_millis() / 1_000, Dstat::METER)
 }
 
-/// Puts the change of the write meter before the `changes` that lead to `config`. `is_last_level` says that no group
-/// collects from the daemon, which would also collect the meter's set.
+/// Returns whether the meter's set is known to fit. `dstat` crashes the daemon if it does not.
+pub(crate) fn has_room(memory: Option<SetMemory>, observed: &Observation) -> bool {
+    let is_idle = || observed.producers.values().all(|producer| producer.state == ProducerState::Stopped);
+    memory.map_or_else(is_idle, |memory| memory.total_kb - memory.used_kb >= MIN_FREE_KB)
+}
+
+/// What the commands and the responses of a daemon do not show.
+pub(crate) struct Situation {
+    /// No group collects from the daemon, which would also collect the meter's set.
+    pub(crate) is_last_level: bool,
+    pub(crate) memory: Option<SetMemory>,
+}
+
+/// Puts the change of the write meter before the `changes` that lead to `config`. Returns whether it has to wait for
+/// [`has_room`] instead.
 pub(crate) fn add_change(
     set_name: impl Fn() -> String,
-    is_last_level: bool,
+    Situation { is_last_level, memory }: Situation,
     config: &DaemonConfig,
     observed: &Observation,
     last_applied: &LastApplied,
     numbering: Numbering,
     changes: &mut Vec<Change>,
-) {
+) -> bool {
     let is_wanted = is_last_level && can_use_meter(config, observed, numbering);
     let (goal, steps) = match observed.dstat.as_deref() {
         None if is_wanted => {
@@ -48,11 +64,14 @@ pub(crate) fn add_change(
             ("configured", configure(&found.name, &meter(&set_name()), CONFIGURED).collect())
         }
         Some(found) if found.is_meter() => ("absent", unload(&found.name, true).collect()),
-        _ => return,
+        _ => return false,
     };
     let entry = AppliedEntry::new(&Subject::WriteMeter, goal);
     if last_applied.holds(&entry) {
-        return;
+        return false;
+    }
+    if is_wanted && steps.iter().any(|step| step.command.verb == Verb::Config) && !has_room(memory, observed) {
+        return true;
     }
     let loads_dstat =
         |step: &Step| step.command.verb == Verb::Load && step.command.get(Attribute::Plugin) == Some(Dstat::LIBRARY);
@@ -60,6 +79,7 @@ pub(crate) fn add_change(
         change.after.push(Subject::WriteMeter);
     }
     changes.insert(0, Change::recorded(Subject::WriteMeter, steps, entry));
+    false
 }
 
 /// Returns whether a daemon stores CSV without a decomposition, is given no `dstat`, and may be read by a lookup.

@@ -8,7 +8,7 @@ use crate::config::model::Ticks;
 use crate::controller::facts::copies::{ProducerProgress, SetCopies};
 use crate::controller::facts::view::{CollectionState, Flow, ProducerView};
 use crate::controller::sampling::{OverduePlugin, PluginStats, SamplingFault, SamplingTracker};
-use crate::desired::Subject;
+use crate::desired::{Subject, write_meter};
 use crate::report::status::{Refusal, Subscribed};
 use crate::util::{MonoTime, Name, Now, WallTime};
 
@@ -102,6 +102,10 @@ impl Reconciler {
     /// Returns whether a one-off query is waiting for the next reconciliation.
     pub(crate) fn needs_producer_poll(&self) -> bool {
         self.refresh.is_producer_poll_pending()
+    }
+
+    pub(crate) fn has_room_for_waiting_meter(&self) -> bool {
+        self.stores.meter_awaits_room && write_meter::has_room(self.view.set_memory, &self.observed)
     }
 
     /// Sets the [`Flow`] (whether new samples arrive) of some producers. Returns whether one of them has entered or

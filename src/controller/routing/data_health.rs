@@ -37,6 +37,9 @@ impl Controller {
         if reconciler.needs_producer_poll() {
             self.scheduler.reconcile_by(aggregator, now.mono, "a producer has lost its ready sets");
         }
+        if reconciler.has_room_for_waiting_meter() {
+            self.scheduler.reconcile_by(aggregator, now.mono, "it has room for the write meter");
+        }
         let flows = sample_flow::flows(&self.state, aggregator, progress, now);
         if self.state.daemons.get_mut(aggregator).is_some_and(|reconciler| reconciler.update_flows(flows)) {
             self.scheduler.plan_group_now(&self.state, aggregator, "has a stuck fetch, or no longer has", now.mono);

@@ -9,6 +9,7 @@ use maestro::simulation::daemon::Conditions;
 use super::{rows_in, sent_to_top};
 use crate::harness::clusters::{TREE, edited, read};
 use crate::harness::scenarios::{name, running_world};
+use crate::harness::startup_files::{commands_of_files, run_files};
 use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{Interruption, SECOND_US, World};
 
@@ -214,4 +215,21 @@ fn each_meter_of_a_process_has_a_set_with_a_new_name() {
     sent.retain(|line| line.contains("config name=maestro_dstat"));
     assert!(matches!(&sent[..], [first, second] if first != second), "{sent:?}");
     world.skip_convergence_check();
+}
+
+#[test]
+fn running_store_gets_its_meter_only_if_the_set_memory_has_room() {
+    use_variants(&[Variant::Peers]);
+    for (bytes, schemas) in [(1_000_000, &["maestro_dstat"][..]), (1_000, &[])] {
+        let mut world = World::new(1, LdmsVersion::V45, read(TREE));
+        let files = commands_of_files(&world, LdmsVersion::V45);
+        assert_eq!(run_files(&mut world, &files), [""; 0]);
+        world.run_for(10 * SECOND_US);
+        // The sets that the store has by now stay, and exceed the smaller limit.
+        world.set_conditions(&name("top"), Conditions { set_memory_bytes: Some(bytes), ..Conditions::default() });
+        world.start_maestro();
+        assert!(rows_in(&mut world, 60, "memory") >= 6 * 59, "{bytes}");
+        assert_eq!(own_schemas(&world, "top"), schemas);
+        world.skip_convergence_check();
+    }
 }

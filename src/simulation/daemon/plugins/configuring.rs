@@ -42,7 +42,12 @@ impl Daemon {
                 None
             }
             TrialResult::Works if was_configured => return Ok(Reply::ok()),
-            TrialResult::Works => self.create_set(facts, options).map_err(refuse)?,
+            TrialResult::Works => match self.create_set(facts, options) {
+                Err(errno::ENOMEM) if facts.library == "dstat" => {
+                    return self.crash("dstat has freed its schema twice");
+                }
+                created => created.map_err(refuse)?,
+            },
             TrialResult::NoEffect => None,
         };
         let job_template = if set.is_none() { self.describe_set(&facts.library, options) } else { None };
