@@ -25,7 +25,7 @@ impl Share {
 
 impl Status {
     /// Returns the conditions of the plugins that are hung, blocked or stopped.
-    pub(super) fn plugin_faults(&self) -> impl Iterator<Item = &Condition> {
+    pub(crate) fn plugin_faults(&self) -> impl Iterator<Item = &Condition> {
         self.findings.iter().filter(|condition| is_plugin_fault(condition))
     }
 

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use maestro::cli::commands::rollout::{Failure, Judge, Ruling, Verdicts};
 use maestro::config::model::Cluster;
 use maestro::ldmsd::LdmsVersion;
+use maestro::report::catalog::daemon_settings::PluginChangeDeferred;
 use maestro::report::catalog::storage::RowsNotWritten;
 use maestro::report::status::Status;
-use maestro::simulation::daemon::Conditions;
+use maestro::simulation::daemon::{Conditions, Hang};
 use maestro::util::Name;
 use serde::{Deserialize, Serialize};
 
@@ -426,6 +427,18 @@ fn canary_that_has_restarted_before_is_still_judged() {
         }
         assert_eq!(site.passes(&edited(TREE, &WITH_CANARY), 2, &mut Verdicts::default()), passes);
     }
+}
+
+#[test]
+fn adding_a_plugin_that_hangs_fails_and_removing_it_passes() {
+    let load = Load::on_the_tree(Change::Nothing);
+    let mut site = Site::start(&load);
+    site.world.history.expected_findings.push(PluginChangeDeferred::CODE);
+    let hanging_plugins = [("vmstat".to_owned(), Hang::InTransaction)].into();
+    site.world.set_conditions(&name("node-1"), Conditions { hanging_plugins, ..Conditions::default() });
+    assert!(!site.passes(&edited(TREE, &WITH_CANARY), 2, &mut Verdicts::default()));
+    site.run(120);
+    assert!(site.passes(TREE, 3, &mut Verdicts::default()));
 }
 
 #[test]

@@ -31,7 +31,8 @@ impl Snapshot {
             missing: status.samplers.unknown.clone(),
             ..Snapshot::default()
         };
-        for condition in &status.assessment.conditions {
+        // The assessment shows only one fault of each sampler. The others appear when that one ends.
+        for condition in status.assessment.conditions.iter().chain(status.plugin_faults()) {
             snapshot.conditions.entry(condition.id()).or_default().append(&mut condition.daemons());
         }
         for restarts in &status.restarts {
