@@ -22,7 +22,7 @@ const AGE_CHECK_MS = 500;
 /** A search that takes longer says that it waits. */
 const SLOW_MS = 1000;
 /** The first grid of a large cluster occupies the browser for seconds, so the timeline has this long to appear before it. */
-const TIMELINE_LEAD_MS = 2500;
+const TIMELINE_LEAD_MS = 3500;
 
 /** The colours of the words with which `maestro_ctrl status` begins. */
 const TONES = { OK: "well", WARNING: "warning", CRITICAL: "alarm", UNKNOWN: "unknown" };
@@ -94,8 +94,8 @@ async function refreshDetails() {
   if (details.askedAt) return;
   const at = (details.askedAt = Date.now());
   try {
-    const [nodes] = await Promise.all([ask("nodes?alike=true"), timelineLead]);
-    drawGrid(nodes);
+    await timelineLead;
+    drawGrid(await ask("nodes?alike=true"));
     await find();
     await showEvents();
     details.at = at;
