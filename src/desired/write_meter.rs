@@ -15,7 +15,7 @@ use crate::ldmsd::{Attribute, Numbering, Observation, Standing, Verb};
 use crate::util::{Interval, Name, WallTime};
 
 const INTERVAL_US: i64 = 1_000_000;
-/// The meter's set takes 2 kB in one piece.
+/// The meter's set is small, but needs contiguous memory, and the free memory may be fragmented.
 const MIN_FREE_KB: f64 = 64.0;
 
 /// Returns a new name for the meter's set. An earlier meter can leave its set behind, and `dstat` crashes the daemon if
@@ -30,10 +30,11 @@ pub(crate) fn has_room(memory: Option<SetMemory>, observed: &Observation) -> boo
     memory.map_or_else(is_idle, |memory| memory.total_kb - memory.used_kb >= MIN_FREE_KB)
 }
 
-/// What the commands and the responses of a daemon do not show.
+/// A daemon's place in the hierarchy, and its set memory.
 pub(crate) struct Situation {
     /// No group collects from the daemon, which would also collect the meter's set.
     pub(crate) is_last_level: bool,
+    /// `None` until the daemon has reported it.
     pub(crate) memory: Option<SetMemory>,
 }
 

@@ -213,11 +213,13 @@ impl Reconciler {
         let (name, observed, last_applied) = (self.name(), &self.observed, &self.last_applied);
         let mut changes = changes(config, observed, last_applied, self.numbering);
         // The meter of an aggregator that two clusters share belongs to the first.
-        self.stores.meter_awaits_room = self.identity.name_prefix().is_none() && {
+        self.stores.meter_awaits_room = if self.identity.name_prefix().is_none() {
             let is_last_level = site.relations.groups_above(name).next().is_none();
             let situation = write_meter::Situation { is_last_level, memory: self.view.set_memory };
             let set = || write_meter::set_name(name, now.wall);
             write_meter::add_change(set, situation, config, observed, last_applied, self.numbering, &mut changes)
+        } else {
+            false
         };
         let may_reload = |plugin: &Name| {
             let mut own = changes.iter().filter(|change| change.subject == Subject::Plugin(plugin.clone()));

@@ -34,6 +34,7 @@ pub(super) struct StoreState {
     pub(super) row_bytes: BTreeMap<String, u64>,
     /// Boxed, because nearly all daemons store nothing.
     pub(super) bindings: Option<Box<Bindings>>,
+    /// Whether the last reconciliation has deferred the write meter, because its set was not known to fit.
     pub(super) meter_awaits_room: bool,
     /// The last batch of changes, if it stopped a storage policy and the daemon did not respond to it.
     unanswered: Option<Arc<[Change]>>,
