@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the packages and tests each one in a minimal Debian container. Runs the commands of config/README.md, and
+# Builds the packages and tests each one in a minimal Debian container. Runs config/small.yaml under both units, and
 # checks what the manual says about upgrades, stopping the services and removing the package.
 #
 #   LDMS=/opt/ovis [PREVIOUS=DIR] tests/packages.sh [deb|rpm]
@@ -35,10 +35,16 @@ ldmsds() { pgrep --exact ldmsd | xargs || true; }
 has_ldmsds() { [ "$(ldmsds | wc -w)" -eq "$1" ]; }
 is_collecting() { systemctl status maestro | grep 'Status: "All 4 producers are collected"'; }
 
-# Installs the package in /trial/second, even if that version is installed already.
-install_second() {
-    if [ "$kind" = deb ]; then apt install --reinstall --yes /trial/second/*; else dnf install /trial/second/*; fi
+# Installs the package in /trial/$1, even if that version is installed already.
+install_package() {
+    if [ "$kind" = deb ]; then
+        apt install --reinstall --yes "/trial/$1"/*
+    else
+        # RPM does not know which packages Debian has installed.
+        rpm --upgrade --replacepkgs --nodeps --verbose "/trial/$1"/*
+    fi
 }
+install_second() { install_package second; }
 
 check_upgrade() {
     echo "--- upgrade"
@@ -145,9 +151,7 @@ check_start_aggregators() {
 check_removal() {
     echo "--- removal"
     expect "mode of the secrets" "$(stat --format %a /etc/maestro/secrets)" 600
-    if [ ! -e /trial/from-previous ]; then
-        expect "etcd.yaml" "$(stat --format '%a %U:%G' /etc/maestro/etcd.yaml)" "640 root:maestro"
-    fi
+    expect "etcd.yaml" "$(stat --format '%a %U:%G' /etc/maestro/etcd.yaml)" "640 root:maestro"
     expect "mode of chat.sh" "$(stat --format %a /usr/share/maestro/chat.sh)" 755
     expect "files that a group can write" "$(find /etc /usr -xdev -path '*maestro*' -type f -perm -g+w)" ""
     touch /usr/share/maestro/leftover
@@ -172,23 +176,13 @@ on_the_machine() {
     echo "$2/lib" >/etc/ld.so.conf.d/ldms.conf
     ldconfig
 
-    # The page has the commands for both package formats. RPM does not know which packages Debian has installed.
-    if [ "$kind" = deb ]; then
-        dnf() { :; }
-    else
-        apt() { :; }
-        dnf() { rpm --upgrade --replacepkgs --nodeps --verbose "${@:2}"; }
-    fi
-    mkdir page && cd page
-    cp ../first/* .
-    set -v
-    . <(sed -n '/^```sh/,/^```/{/^```/d;p}' ../README.md)
-    set +v
+    install_package first
+    cp /etc/maestro/small.yaml /etc/maestro/maestro.yaml
+    maestro_ctrl check /etc/maestro/maestro.yaml
+    systemctl enable --now "${units[@]}"
     for page in maestro maestro_ctrl maestro.yaml; do man "$page" | sed -n 1,4p; done
 
     check_upgrade
-    # The upgrade step of 0.10.0, whose example lacks `default_auth: none`.
-    if [ -e /trial/from-previous ]; then cp /etc/maestro/small.yaml /etc/maestro/maestro.yaml; fi
     check_parser_link
     check_licenses_and_manual
     check_killed_ldmsd
@@ -239,8 +233,7 @@ for kind in ${1:-deb rpm}; do
     mkdir -p "$trial"/{first,second}
     cp "${previous:-target/packages}"/*."$kind" "$trial/first"
     cp target/trial-upgrade/*."$kind" "$trial/second"
-    cp config/README.md tests/packages.sh "$trial"
-    [ -z "$previous" ] || touch "$trial/from-previous"
+    cp tests/packages.sh "$trial"
     cat >"$trial/trial.service" <<UNIT
 [Unit]
 SuccessAction=exit

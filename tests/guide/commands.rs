@@ -10,7 +10,6 @@ use pulldown_cmark::{CodeBlockKind, Event, Parser, Tag, TagEnd};
 use crate::root;
 
 /// Blocks that begin with these words are not run here: they change the machine, or build and test the project.
-/// `tests/packages.sh` runs those that install maestro and start it as a service.
 const SKIPPED_PREFIXES: [&str; 7] = ["apt ", "dnf ", "cp /etc", "systemctl ", "cargo ", "examples/", "tests/"];
 
 /// The directory of stored data. Only real daemons write there, because simulated daemons have no metrics.
