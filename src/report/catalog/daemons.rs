@@ -221,8 +221,8 @@ conditions! {
         let phrase = aggregators_of(group, "{are} drained for being too slow to store", "{are} no longer drained for being too slow");
         Condition::per_daemon(Impact::Risk, phrase, aggregators, *now_ms)
             .advice(format!(
-                "The rest of the group takes {its} producers. Check the speed of {its} disks. maestro tries again \
-                 after 10 minutes to 4 hours, and at once after `undrain`."
+                "maestro moves {its} producers if the rest of the group can take them. Check the speed of {its} disks. \
+                 maestro tries again after 10 minutes to 4 hours, and at once after `undrain`."
             ))
             .in_group(group)
             .object(format!("{group} slow"))
@@ -234,8 +234,8 @@ conditions! {
         let phrase = aggregators_of(group, "{are} drained for writing almost nothing", "{are} no longer drained for writing almost nothing");
         Condition::per_daemon(Impact::Risk, phrase, aggregators, *now_ms)
             .advice(format!(
-                "The rest of the group takes {its} producers. Check {its} disks, quotas and ldmsd logs. maestro tries again \
-                 after 10 minutes to 4 hours, and at once after `undrain`."
+                "maestro moves {its} producers if the rest of the group can take them. Check {its} disks, quotas and ldmsd \
+                 logs. maestro tries again after 10 minutes to 4 hours, and at once after `undrain`."
             ))
             .in_group(group)
             .object(format!("{group} unwritten"))

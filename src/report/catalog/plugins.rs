@@ -125,8 +125,8 @@ conditions! {
         let what = format!("plugin {plugin} has never taken a sample on {}", list(samplers));
         let condition = if *is_periodic { Condition::critical(*lost_sets, what) } else { Condition::warning(what) };
         let condition = condition.advice(
-            "ldmsd accepted the plugin's configuration. Check that the nodes have something to sample, and that no \
-             required option is missing (procnetdev needs `ifaces`, for example).",
+            "ldmsd has not rejected the plugin's configuration. Check that the nodes have something to sample, and that \
+             no required option is missing (procnetdev needs `ifaces`, for example).",
         );
         with_plugin_details(condition, plugin, samplers)
     }
