@@ -290,8 +290,8 @@ async fn query_for_the_own_status_may_have_further_parameters() {
 async fn record_stored_state_of_peers() {
     let members = Members::start_all(&[], &["--rebalance", "sets"]).await;
     members.site.sim_command("kill", &["sampler-8"]);
-    // A plugin without metric sets is a finding.
-    members.site.write("cluster.yaml", &[("name: loadavg,", "name: lustre_client,")]);
+    // An option that needs a restart is a finding of each daemon.
+    members.site.write("cluster.yaml", &[("    endpoints:\n", "    worker_threads: 7\n    endpoints:\n")]);
     members.site.load();
     let root = "/instances/";
     let messages = eventually("each kind of message is published", TIMEOUT, async || {
