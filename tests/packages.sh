@@ -44,7 +44,6 @@ install_package() {
         rpm --upgrade --replacepkgs --nodeps --verbose "/trial/$1"/*
     fi
 }
-install_second() { install_package second; }
 
 check_upgrade() {
     echo "--- upgrade"
@@ -54,7 +53,7 @@ check_upgrade() {
     local rows daemons maestro permissions
     permissions=$(stat --format '%a %U:%G' /etc/maestro/etcd.yaml)
     rows=$(wc -l </tmp/ldms/small/meminfo) daemons=$(ldmsds) maestro=$(main_pid maestro)
-    install_second
+    install_package second
     sleep 15
     [ "$(main_pid maestro)" != "$maestro" ] || fail "the upgrade did not restart maestro"
     expect "ldmsds after the upgrade" "$(ldmsds)" "$daemons"
@@ -110,9 +109,9 @@ check_policy() {
     chmod +x /usr/sbin/policy-rc.d
     local maestro
     maestro=$(main_pid maestro)
-    install_second
+    install_package second
     apt remove --yes maestro
-    install_second
+    install_package second
     expect "PID of maestro" "$(main_pid maestro)" "$maestro"
     expect "units that policy-rc.d protects" "$(states is-active)" "active active"
     rm /usr/sbin/policy-rc.d
@@ -122,7 +121,7 @@ check_reinstallation() {
     echo "--- removal and reinstallation"
     apt remove --yes maestro
     expect "processes after the removal" "$(pgrep --list-name 'maestro|ldmsd')" ""
-    install_second
+    install_package second
     expect "units after the reinstallation" "$(states is-enabled)" "enabled enabled"
     expect "services after the reinstallation" "$(states is-active)" "inactive inactive"
     systemctl start "${units[@]}"
@@ -137,7 +136,7 @@ check_start_aggregators() {
     eventually has_ldmsds 3
     local daemons
     daemons=$(ldmsds)
-    install_second
+    install_package second
     # Leave maestro time to adopt or replace the aggregators.
     sleep 5
     systemctl stop maestro
