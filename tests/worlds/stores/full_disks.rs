@@ -10,7 +10,7 @@ use super::{rows_in, sent_to_top};
 use crate::harness::clusters::{TREE, edited, read};
 use crate::harness::scenarios::{name, running_world};
 use crate::harness::startup_files::{commands_of_files, run_files};
-use crate::harness::variants::{Variant, as_written, use_variants};
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{Interruption, SECOND_US, World};
 
 const RELEASES: [LdmsVersion; 2] = [LdmsVersion::V45, LdmsVersion::V44];
@@ -220,7 +220,6 @@ fn each_meter_of_a_process_has_a_set_with_a_new_name() {
 #[test]
 fn running_store_gets_its_meter_only_if_the_set_memory_has_room() {
     use_variants(&[Variant::Peers]);
-    as_written("the other variants move sets at the start, and the smaller limit has no room for new copies");
     for (bytes, schemas) in [(1_000_000, &["maestro_dstat"][..]), (1_000, &[])] {
         let mut world = World::new(1, LdmsVersion::V45, read(TREE));
         let files = commands_of_files(&world, LdmsVersion::V45);
@@ -229,7 +228,10 @@ fn running_store_gets_its_meter_only_if_the_set_memory_has_room() {
         // The sets that the store has by now stay, and exceed the smaller limit.
         world.set_conditions(&name("top"), Conditions { set_memory_bytes: Some(bytes), ..Conditions::default() });
         world.start_maestro();
-        assert!(rows_in(&mut world, 60, "memory") >= 6 * 59, "{bytes}");
+        let rows = rows_in(&mut world, 60, "memory");
+        // The other variants move sets at the start, and the smaller limit has no room for their new copies.
+        let keeps_its_sets = world.variant == Variant::Peers || !schemas.is_empty();
+        assert!(rows >= 6 * 59 || !keeps_its_sets, "{bytes}");
         assert_eq!(own_schemas(&world, "top"), schemas);
         world.skip_convergence_check();
     }
