@@ -216,6 +216,6 @@ fn unreadable_aggregator_that_dies_is_replaced() {
     world.kill(&name("agg-1"));
     world.run_for(30 * SECOND_US);
 
-    assert_eq!(["agg-2", "agg-3"].map(|other| world.sets_on(&name(other)).len()), [6; 2]);
+    world.assert_spread("agg-[1-3]", &[6; 2]);
     world.skip_convergence_check();
 }
