@@ -52,8 +52,8 @@ use crate::controller::state::ClusterState;
 use crate::ldmsd::Observation;
 use crate::ldmsd::codec::{Counter, MetricList};
 use crate::ldmsd::status::FetchStats;
-use crate::report::ConditionId;
 use crate::report::status::Evidence;
+use crate::report::{ClusterEvent, ConditionId};
 use crate::util::time::{earlier, times};
 use crate::util::{MonoTime, Name, NameSet, Now};
 
@@ -210,10 +210,16 @@ impl ArrivalMonitor {
         self.request_survey(now);
     }
 
-    pub(crate) fn on_written_read(&mut self, state: &ClusterState, store: &Name, written: Counter, now: MonoTime) {
-        if let Some(daemon) = state.daemons.get(store) {
-            self.unwritten_rows.on_reading(store, daemon, written, now);
-        }
+    /// Returns the event for the lost samples if the reading shows that the store has ceased to write.
+    #[must_use]
+    pub(crate) fn on_written_read(
+        &mut self,
+        state: &ClusterState,
+        store: &Name,
+        written: Counter,
+        now: Now,
+    ) -> Option<ClusterEvent> {
+        self.unwritten_rows.on_reading(state, store, written, now)
     }
 
     /// Returns `None` for an aggregator whose writes are not measured.

@@ -51,7 +51,10 @@ impl Controller {
                 self.arrival_monitor.on_metrics_read(list, now.mono);
                 self.queue_stores(now);
             }
-            Report::Written(bytes) => self.arrival_monitor.on_written_read(&self.state, daemon, bytes, now.mono),
+            Report::Written(bytes) => {
+                let loss = self.arrival_monitor.on_written_read(&self.state, daemon, bytes, now);
+                self.emit(loss);
+            }
             Report::Counts(counts) => self.on_messages_counted(daemon, &counts),
             Report::Silence(silence) => self.on_responsiveness_changed(daemon, silence, now),
             Report::Unreadable { outcomes, cause } => self.on_unreadable(daemon, outcomes, *cause, now),

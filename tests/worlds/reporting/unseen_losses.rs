@@ -11,9 +11,9 @@ use super::completeness::{Keeper, true_gaps};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::scenarios::name;
 use crate::harness::seeds::{Dice, run_seeds};
-use crate::harness::variants::{Variant, use_variants};
+use crate::harness::variants::{Variant, in_each, use_variants};
 use crate::harness::world::{SECOND_US, World};
-use crate::stores::full_disks::{set_full, with_two_stores};
+use crate::stores::full_disks::{intervals_per_window, set_full, with_two_stores};
 
 struct Site {
     world: World,
@@ -77,9 +77,7 @@ fn full_disk(seed: u64) -> Vec<String> {
     let mut site = Site::start(seed, &mut dice, &yaml);
     let since_us = site.world.now_us();
     set_full(&mut site.world, store, true);
-    // One node owes a window within 143 intervals.
-    let nodes = site.world.sets_on(&name(store)).iter().filter(|set| set.ends_with("meminfo")).count() as u64;
-    let notice_s = 30 + (143 / nodes.max(1) + 3) * site.interval_s;
+    let notice_s = 30 + (intervals_per_window(&mut site.world, store) + 3) * site.interval_s;
     site.run(notice_s + dice.roll(20..200));
     set_full(&mut site.world, store, false);
     // The simulated rows are as short as a row can be, so a buffer lasts for a quarter of a window.
@@ -110,6 +108,11 @@ fn crashing_plugin(seed: u64) -> Vec<String> {
 fn full_disk_shows_in_the_status_and_the_report() {
     use_variants(&Variant::ALL);
     run_seeds(&Vec::from_iter(0..16), full_disk);
+}
+
+#[test]
+fn loss_is_reported_if_the_drain_of_a_full_store_ends_before_the_next_listing() {
+    in_each(&[Variant::Sets], || run_seeds(&[12], full_disk));
 }
 
 #[test]

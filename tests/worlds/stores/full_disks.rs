@@ -27,6 +27,12 @@ pub(crate) fn set_full(world: &mut World, store: &str, has_full_disk: bool) {
     world.set_conditions(&name(store), Conditions { has_full_disk, ..Conditions::default() });
 }
 
+/// Returns after how many samples of its nodes a store of [`TREE`] owes enough bytes to be judged.
+pub(crate) fn intervals_per_window(world: &mut World, store: &str) -> u64 {
+    let nodes = world.sets_on(&name(store)).iter().filter(|set| set.ends_with("meminfo")).count() as u64;
+    143 / nodes.max(1)
+}
+
 fn with_own_dstat(instance: &str) -> String {
     let plugin =
         format!("  {instance}: {{ name: {instance}, plugin: dstat, interval: 1s, config: {{ schema: own }} }}\n  csv:");
@@ -65,9 +71,15 @@ fn only_store_is_critical_until_its_disk_has_room_with_the_meter_or_the_dstat_of
 fn other_store_takes_over_and_each_trial_doubles_the_rest() {
     use_variants(&[Variant::Peers]);
     let mut world = running_world(LdmsVersion::V45, &with_two_stores());
+    // The check takes this many minutes longer if the store has few sets.
+    let late = intervals_per_window(&mut world, "top-1") / 60;
+    let expected = [0..=1 + late, 10 + late..=12 + 2 * late, 31 + 2 * late..=33 + 3 * late];
     set_full(&mut world, "top-1", true);
     let lossy_minutes = Vec::from_iter((0..40).filter(|_| rows_in(&mut world, 60, "memory") < 350));
-    assert!(lossy_minutes.iter().all(|minute| matches!(minute, 0..=1 | 10..=12 | 31..=33)), "{lossy_minutes:?}");
+    assert!(
+        lossy_minutes.iter().all(|minute| expected.iter().any(|trial| trial.contains(minute))),
+        "{lossy_minutes:?}"
+    );
     assert!(lossy_minutes.len() >= 3, "{lossy_minutes:?}");
     assert_eq!(world.verdict().0, Verdict::Warning);
 

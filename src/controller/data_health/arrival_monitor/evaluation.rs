@@ -80,7 +80,7 @@ impl ArrivalMonitor {
         // The samplers and aggregators about which the next survey may have news.
         let mut doubted = NameSet::default();
         let (mut changed_columns, mut refusing_policies) = (Vec::new(), Vec::new());
-        let (mut events, mut inquiries) = (Vec::new(), Vec::new());
+        let mut inquiries = Vec::new();
         for (group, planner) in planners {
             let mut here =
                 compare_with_upstream(state, &routes, &self.policy_facts.metric_names, group, &arrived, &is_unchecked);
@@ -96,7 +96,6 @@ impl ArrivalMonitor {
             let listing = Listing { state, group, arrived: &here.arrived, missing: &here.missing, arrays };
             let audit = self.unwritten_rows.audit(&listing, now);
             here.missing.extend(audit.missing);
-            events.extend(audit.events);
             inquiries.extend(audit.inquiries);
             intakes.extend(here.intakes);
             arrived.insert(group, here.arrived);
@@ -146,8 +145,7 @@ impl ArrivalMonitor {
         }
 
         let had_alerts = self.alerts().next().is_some();
-        let (mut endings, losses) = self.replace_alerts(state, alerts, &arrived, now);
-        events.extend(losses);
+        let (mut endings, mut events) = self.replace_alerts(state, alerts, &arrived, now);
         let missing = self.alerts.values().flat_map(|alert| &alert.problem.sets).map(|each| &*each.set).collect();
         endings.extend(self.missed_fetches.update(state, &arrived, &missing, self.unseen_until, now));
         let alerts_changed = had_alerts || self.alerts().next().is_some();

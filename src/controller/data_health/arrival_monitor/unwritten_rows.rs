@@ -7,6 +7,7 @@
 //! The rule proves only a fault: the ldmsd's other files and its log can hide one.
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,8 +23,8 @@ use crate::controller::state::ClusterState;
 use crate::desired::write_meter::is_plain_csv;
 use crate::ldmsd::codec::{Arrays, Counter};
 use crate::ldmsd::observation::ObservedPolicy;
-use crate::report::ClusterEvent;
 use crate::report::catalog::events::daemons::WritesCeased;
+use crate::report::{ClusterEvent, Gap};
 use crate::util::time::micros;
 use crate::util::{MonoTime, Name, NameSet, Now, WallTime};
 
@@ -51,9 +52,7 @@ pub(crate) enum Writing {
 #[derive(Debug)]
 struct Account {
     writing: Writing,
-    /// Since when rows have been lost, until an event has counted those from before the first failed window closed.
-    uncounted_since: Option<MonoTime>,
-    /// When that window closed.
+    /// When the first of the current failed windows closed.
     failed_at: MonoTime,
     ledger: Ledger,
 }
@@ -64,8 +63,8 @@ struct Ledger {
     /// The connection, and when the process last ended a silence.
     stretch: (u64, Option<MonoTime>),
     listed_at: MonoTime,
-    /// The newest sample of each stored set at the last listing.
-    samples: HashMap<Arc<str>, WallTime>,
+    /// The sampler and the newest sample of each stored set at the last listing.
+    samples: HashMap<Arc<str>, (Name, WallTime)>,
     /// The policies that have owed anything. Each has one file.
     files: NameSet,
     /// The sum up to the last listing.
@@ -88,11 +87,10 @@ struct Start {
     written: u64,
 }
 
-/// The result of checking the CSV stores of a group: their lost sets, the events to log, and the next queries.
+/// The result of checking the CSV stores of a group: their lost sets, and the next queries.
 #[derive(Default)]
 pub(super) struct Audit {
     pub(super) missing: Vec<Missing>,
-    pub(super) events: Vec<ClusterEvent>,
     pub(super) inquiries: Vec<(Name, Inquiry)>,
 }
 
@@ -142,28 +140,36 @@ impl UnwrittenRows {
                 audit.inquiries.push((store.clone(), Inquiry::PollPolicies));
             }
             if account.is_failing() {
-                let missing = Vec::from_iter(stored.iter().map(|each| listing.missing(store, each, account.failed_at)));
-                let since = account.uncounted_since.take();
-                audit.events.extend(since.map(|since| earlier_loss(store, &missing, since, now)));
-                audit.missing.extend(missing);
+                audit.missing.extend(stored.iter().map(|each| listing.missing(store, each, account.failed_at)));
             }
         }
         audit
     }
 
-    pub(super) fn on_reading(&mut self, store: &Name, daemon: &Reconciler, written: Counter, now: MonoTime) {
-        let Some(account) = self.0.get_mut(store).filter(|it| it.ledger.stretch == stretch_of(daemon)) else { return };
-        let Some((since, is_enough)) = account.ledger.add_reading(written) else { return };
+    /// Returns the event that counts the samples of a store's first failed window. It cannot wait for the next listing,
+    /// because a drain may have taken the sets by then. The alert counts the samples that follow.
+    pub(super) fn on_reading(
+        &mut self,
+        state: &ClusterState,
+        store: &Name,
+        written: Counter,
+        now: Now,
+    ) -> Option<ClusterEvent> {
+        let daemon = state.daemons.get(store)?;
+        let account = self.0.get_mut(store).filter(|it| it.ledger.stretch == stretch_of(daemon))?;
+        let (since, is_enough) = account.ledger.add_reading(written)?;
+        let begins_to_fail = !is_enough && !account.is_failing();
         account.ledger.judged_from = is_enough.then_some(since);
         account.writing = match (account.writing, is_enough) {
             (unchanged @ Writing::NoFaultSince(_), true) => unchanged,
-            (_, true) => Writing::NoFaultSince(now),
-            (Writing::Fails { .. }, false) => Writing::Fails { since },
-            (_, false) => {
-                (account.uncounted_since, account.failed_at) = (Some(since), now);
-                Writing::Fails { since }
-            }
+            (_, true) => Writing::NoFaultSince(now.mono),
+            (_, false) => Writing::Fails { since },
         };
+        begins_to_fail.then(|| {
+            account.failed_at = now.mono;
+            let lost = account.ledger.lost_samples(state, store, now.wall_at(since)..now.wall);
+            ClusterEvent::from(WritesCeased { aggregator: store.clone(), duration: now.mono - since }).with(lost)
+        })
     }
 
     pub(super) fn of(&self, store: &Name) -> Option<Writing> {
@@ -184,7 +190,7 @@ impl UnwrittenRows {
 impl Account {
     fn new() -> Account {
         let writing = Writing::NoFaultSince(MonoTime::ORIGIN);
-        Account { writing, uncounted_since: None, failed_at: MonoTime::ORIGIN, ledger: Ledger::default() }
+        Account { writing, failed_at: MonoTime::ORIGIN, ledger: Ledger::default() }
     }
 
     fn is_failing(&self) -> bool {
@@ -204,15 +210,33 @@ impl Ledger {
         let Some(listed_at) = daemon.copies().polled_at.filter(|time| *time > self.listed_at) else { return };
         let (elapsed, mut owed) = (listed_at - self.listed_at, 0);
         for each in stored {
-            if let Some((before, after)) = self.samples.get(each.set).zip(each.copy.sampled_at)
+            if let Some(((_, before), after)) = self.samples.get(each.set).zip(each.copy.sampled_at)
                 && *before < after
             {
                 owed += listing.samples(each, after - *before, elapsed) * listing.values(each) * BYTES_PER_VALUE;
                 self.files.insert(each.policy.name.clone());
             }
         }
-        self.samples = stored.iter().filter_map(|each| Some((Arc::clone(each.set), each.copy.sampled_at?))).collect();
+        let newest = |each: &Stored<'_>| Some((Arc::clone(each.set), (each.sampler.clone(), each.copy.sampled_at?)));
+        self.samples = stored.iter().filter_map(newest).collect();
         self.add_debt(owed, listed_at);
+    }
+
+    /// Returns the samples that the sets of the last listing have lost in a window.
+    fn lost_samples(&self, state: &ClusterState, store: &Name, window: Range<WallTime>) -> Option<Gap> {
+        let (group, daemon) = state.site.relations.group_of(store).zip(state.daemons.get(store))?;
+        let mut lost = GapEstimate::default();
+        for (set, (sampler, _)) in &self.samples {
+            if let Some(copy) = daemon.copies().newest(set)
+                && let Some(interval) = state.sampling_interval(sampler, set, &copy.schema).filter(|it| !it.is_zero())
+                && let Some(due) = state.due(group, set, copy)
+            {
+                // The estimate takes the last sample before the end for the first one that is stored again.
+                let until = window.end + interval.max(due.ticks.interval());
+                lost.add(sampler, copy.ticks(interval), due.ticks, window.start..until);
+            }
+        }
+        lost.gap()
     }
 
     fn window_bytes(&self) -> u64 {
@@ -317,19 +341,6 @@ fn readable_dstat<'d>(state: &ClusterState, store: &Name, daemon: &'d Reconciler
 
 fn stretch_of(daemon: &Reconciler) -> (u64, Option<MonoTime>) {
     (daemon.session(), daemon.view().responsiveness.recovered_at)
-}
-
-/// Returns the event for the samples of the first failed window. The alert counts those that follow.
-fn earlier_loss(store: &Name, missing: &[Missing], since: MonoTime, now: Now) -> ClusterEvent {
-    let mut lost = GapEstimate::default();
-    for set in missing {
-        if let Some((sampled, due)) = set.sampled.zip(set.due) {
-            // The estimate takes the last sample before the end for the first one that is stored again.
-            let until = now.wall_at(set.since) + sampled.interval().max(due.ticks.interval());
-            lost.add(&set.sampler, sampled, due.ticks, now.wall_at(since)..until);
-        }
-    }
-    ClusterEvent::from(WritesCeased { aggregator: store.clone(), duration: now.mono - since }).with(lost.gap())
 }
 
 #[cfg(test)]
