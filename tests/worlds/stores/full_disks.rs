@@ -68,6 +68,22 @@ fn only_store_is_critical_until_its_disk_has_room_with_the_meter_or_the_dstat_of
 }
 
 #[test]
+fn lost_rows_are_counted_for_each_policy() {
+    use_variants(&[Variant::Peers]);
+    let second = "stores:\n  copy: { daemons: top, plugin: csv, container: copy, schema: meminfo }";
+    let [one, two] = [TREE.to_owned(), edited(TREE, &[("stores:", second)])].map(|yaml| {
+        let mut world = running_world(LdmsVersion::V45, &yaml);
+        set_full(&mut world, "top", true);
+        world.run_for(60 * SECOND_US);
+        set_full(&mut world, "top", false);
+        world.run_for(30 * SECOND_US);
+        world.skip_convergence_check();
+        world.history.events.iter().filter_map(|(_, event)| event.gap.as_ref()).map(|gap| gap.samples).sum::<u64>()
+    });
+    assert!(one.abs_diff(6 * 60) <= 6 * 20 && two.abs_diff(2 * one) <= 6 * 5, "{one} and {two}");
+}
+
+#[test]
 fn other_store_takes_over_and_each_trial_doubles_the_rest() {
     use_variants(&[Variant::Peers]);
     let mut world = running_world(LdmsVersion::V45, &with_two_stores());

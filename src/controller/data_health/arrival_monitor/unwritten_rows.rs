@@ -63,8 +63,10 @@ struct Ledger {
     /// The connection, and when the process last ended a silence.
     stretch: (u64, Option<MonoTime>),
     listed_at: MonoTime,
-    /// The sampler and the newest sample of each stored set at the last listing.
-    samples: HashMap<Arc<str>, (Name, WallTime)>,
+    /// The newest sample of each stored set at the last listing.
+    samples: HashMap<Arc<str>, WallTime>,
+    /// The stored sets of that listing with their samplers, once for each policy, as the alert counts them.
+    stored: Vec<(Arc<str>, Name)>,
     /// The policies that have owed anything. Each has one file.
     files: NameSet,
     /// The sum up to the last listing.
@@ -210,15 +212,15 @@ impl Ledger {
         let Some(listed_at) = daemon.copies().polled_at.filter(|time| *time > self.listed_at) else { return };
         let (elapsed, mut owed) = (listed_at - self.listed_at, 0);
         for each in stored {
-            if let Some(((_, before), after)) = self.samples.get(each.set).zip(each.copy.sampled_at)
+            if let Some((before, after)) = self.samples.get(each.set).zip(each.copy.sampled_at)
                 && *before < after
             {
                 owed += listing.samples(each, after - *before, elapsed) * listing.values(each) * BYTES_PER_VALUE;
                 self.files.insert(each.policy.name.clone());
             }
         }
-        let newest = |each: &Stored<'_>| Some((Arc::clone(each.set), (each.sampler.clone(), each.copy.sampled_at?)));
-        self.samples = stored.iter().filter_map(newest).collect();
+        self.samples = stored.iter().filter_map(|each| Some((Arc::clone(each.set), each.copy.sampled_at?))).collect();
+        self.stored = stored.iter().map(|each| (Arc::clone(each.set), each.sampler.clone())).collect();
         self.add_debt(owed, listed_at);
     }
 
@@ -226,7 +228,7 @@ impl Ledger {
     fn lost_samples(&self, state: &ClusterState, store: &Name, window: Range<WallTime>) -> Option<Gap> {
         let (group, daemon) = state.site.relations.group_of(store).zip(state.daemons.get(store))?;
         let mut lost = GapEstimate::default();
-        for (set, (sampler, _)) in &self.samples {
+        for (set, sampler) in &self.stored {
             if let Some(copy) = daemon.copies().newest(set)
                 && let Some(interval) = state.sampling_interval(sampler, set, &copy.schema).filter(|it| !it.is_zero())
                 && let Some(due) = state.due(group, set, copy)
