@@ -80,7 +80,8 @@ fn lost_rows_are_counted_for_each_policy() {
         world.skip_convergence_check();
         world.history.events.iter().filter_map(|(_, event)| event.gap.as_ref()).map(|gap| gap.samples).sum::<u64>()
     });
-    assert!(one.abs_diff(6 * 60) <= 6 * 20 && two.abs_diff(2 * one) <= 6 * 5, "{one} and {two}");
+    // The two estimates can differ by one listing, which is 5 s.
+    assert!(one.abs_diff(6 * 60) <= 6 * 20 && two.abs_diff(2 * one) <= 2 * 6 * 5, "{one} and {two}");
 }
 
 #[test]
